@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readSources } from "./support/source-tree.ts";
 
-const MIGRATION = "manager/migrations/status-reasons.ts";
+const MIGRATION = "manager/lifecycle/migrations/status-reasons.ts";
 
 /** The files that match the messages of another program or a library. */
 const FOREIGN: Readonly<Record<string, string>> = {
@@ -20,9 +20,9 @@ const FOREIGN: Readonly<Record<string, string>> = {
   "deploy/daemon/http/server/body.ts": "JSON.parse",
   "deploy/docker/compose/text/batches.ts": "yaml",
   "deploy/docker/credentials/config-file.ts": "JSON.parse",
-  "manager/ca/supplied-root.ts": "Node",
-  "manager/certificates/bundle.ts": "OpenSSL",
-  "manager/certificates/issuer.ts": "ACME servers",
+  "manager/mechanisms/ca/supplied-root.ts": "Node",
+  "manager/mechanisms/routing/certificates/bundle.ts": "OpenSSL",
+  "manager/features/certificates/issuer.ts": "ACME servers",
 };
 
 /** The files that look for a value or a label in a message, only to redact it or to display it better. */

@@ -5,26 +5,40 @@ import { NodeRole } from "../../proto/gen/specs.ts";
 import type { RecordSink } from "../../proto/model/redis/sink.ts";
 import type { QuotaUse } from "../../proto/gen/users.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
-import type { BeforeDemotion } from "./nodes/members.ts";
-import { setRouteMaintenance } from "./routes/maintenance.ts";
-import { unlockKeyStatus } from "./unlock-key.ts";
-import { type ListRoutesDeps, listRoutes } from "../routing/list.ts";
-import { backupHandlers } from "./backups/handlers.ts";
-import type { BackupDeps } from "./backups/types.ts";
-import type { ClusterControl } from "./cluster-control.ts";
-import { capsules } from "./capsules.ts";
-import { type ClusterDeps, getCluster, updateCluster } from "./cluster.ts";
-import { NetworkDoctor } from "./doctor/doctor.ts";
-import { copyFiles, portForward } from "./streams/copy-forward.ts";
-import { dialNode } from "./streams/dial-node.ts";
-import { exec } from "./streams/exec.ts";
-import { getFile, listFiles } from "./secrets/read.ts";
-import { createFile, removeFile, setFile, updateFile } from "./secrets/write.ts";
-import { logs } from "./streams/logs.ts";
-import { createNetwork, getNetwork, listNetworks, pruneNetworks, removeNetwork } from "./networks/networks.ts";
-import { tunnelStatus } from "./networks/tunnel.ts";
-import { createJoinToken, listJoinTokens, revokeJoinToken } from "./nodes/join-tokens.ts";
-import { type NodeDeps, findNode, getNode, listNodes, planNodeUpdate, removeNode, updateNode } from "./nodes/nodes.ts";
+import type { BeforeDemotion } from "../lifecycle/nodes/members.ts";
+import { setRouteMaintenance } from "../lifecycle/routes/maintenance.ts";
+import { unlockKeyStatus } from "../lifecycle/cluster/unlock-key.ts";
+import { type ListRoutesDeps, listRoutes } from "../mechanisms/routing/list.ts";
+import { backupHandlers } from "../features/volume-backups/handlers.ts";
+import type { BackupDeps } from "../features/volume-backups/types.ts";
+import type { ClusterControl } from "../mechanisms/calls/cluster-control.ts";
+import { capsules } from "../features/streams/capsules.ts";
+import { type ClusterDeps, getCluster, updateCluster } from "../lifecycle/cluster/cluster.ts";
+import { NetworkDoctor } from "../features/network-doctor/doctor.ts";
+import { copyFiles, portForward } from "../features/streams/copy-forward.ts";
+import { dialNode } from "../features/streams/dial-node.ts";
+import { exec } from "../features/streams/exec.ts";
+import { getFile, listFiles } from "../lifecycle/secrets/read.ts";
+import { createFile, removeFile, setFile, updateFile } from "../lifecycle/secrets/write.ts";
+import { logs } from "../features/streams/logs.ts";
+import {
+  createNetwork,
+  getNetwork,
+  listNetworks,
+  pruneNetworks,
+  removeNetwork,
+} from "../lifecycle/networks/networks.ts";
+import { tunnelStatus } from "../lifecycle/networks/tunnel.ts";
+import { createJoinToken, listJoinTokens, revokeJoinToken } from "../lifecycle/nodes/join-tokens.ts";
+import {
+  type NodeDeps,
+  findNode,
+  getNode,
+  listNodes,
+  planNodeUpdate,
+  removeNode,
+  updateNode,
+} from "../lifecycle/nodes/nodes.ts";
 import {
   type ServiceDeps,
   createService,
@@ -32,49 +46,49 @@ import {
   listRevisions,
   listServices,
   removeService,
-} from "./services/services.ts";
+} from "../lifecycle/services/services.ts";
 import { yieldBetweenPages } from "../../proto/rpc/pages.ts";
 import type { ReplicateFilesRequest } from "../../proto/gen/control.ts";
 import { isHostPath } from "../../proto/model/volume/host-path.ts";
-import { type PlanDrainDeps, planDrain } from "./plan/drain.ts";
-import { type PlanDeps, planService } from "./plan/plan.ts";
-import { rebalance } from "./services/rebalance.ts";
-import { setRedis } from "./redis-setting.ts";
-import { type SendImageDeps, sendImage } from "./images/send-image.ts";
-import { listRegistryLogins, removeRegistryLogin, setRegistryLogin } from "./images/registry-credentials.ts";
-import { applyRestore, restoreStatus } from "./restore.ts";
-import { getStackVersions } from "./stack/versions.ts";
-import { postponeExpiry } from "./stack/expiry.ts";
-import { type StackDeps, cancelDeployment, deployStack, removeStack } from "./stack/stacks.ts";
-import { watchDeployment } from "./stack/watch.ts";
-import { stats } from "./stats/stats.ts";
-import { steerUpdate } from "./services/steer-update.ts";
-import { getTask, listTasks } from "./tasks.ts";
-import { undoChange } from "./services/undo.ts";
-import { updateService } from "./services/update-service.ts";
-import { type CredentialDeps, createUser, rotateUser } from "./users/credentials.ts";
-import { currentUser, listUsers, removeUser, resolveUser, updateUser } from "./users/users.ts";
-import { failoverVolume } from "./volumes/failover/failover.ts";
-import { failoverProgress } from "./volumes/failover/progress.ts";
-import { forgetVolume } from "./volumes/forget.ts";
-import { listClusterVolumes } from "./volumes/list.ts";
-import { cancelVolumeMove, moveVolume } from "./volumes/move.ts";
-import { cancelOperation } from "./volumes/cancel.ts";
-import { pendingOperations } from "./volumes/operations.ts";
-import { removeStackVolume } from "./volumes/remove.ts";
-import { listStackVolumes } from "./volumes/stack-volumes.ts";
-import { useVolume } from "./volumes/use.ts";
-import { watch } from "./streams/watch.ts";
-import { getRouteCa, retryCertificate } from "./certificates.ts";
-import { certifySignIn, signIn, signOut } from "./users/sign-ins.ts";
-import { setSso, ssoStatus } from "./users/sso.ts";
-import { rotateUserCa } from "./users/user-ca.ts";
-import { type WebhookDeps, listWebhooks, removeWebhook, setWebhook, testWebhook } from "./webhooks.ts";
-import { type WhyDeps, why } from "./why/why.ts";
-import { recoveryStatus, resumeRecovery } from "./recovery.ts";
-import { type RunDeps, runService, watchRun } from "./one-off/handlers.ts";
-import { usePath } from "./volumes/use-path.ts";
-import type { TaskStreams } from "./nodes/query-nodes.ts";
+import { type PlanDrainDeps, planDrain } from "../features/simulation/drain.ts";
+import { type PlanDeps, planService } from "../features/simulation/plan.ts";
+import { rebalance } from "../lifecycle/services/rebalance.ts";
+import { setRedis } from "../lifecycle/cluster/redis-setting.ts";
+import { type SendImageDeps, sendImage } from "../features/image-transfers/send-image.ts";
+import { listRegistryLogins, removeRegistryLogin, setRegistryLogin } from "../lifecycle/registries/credentials.ts";
+import { applyRestore, restoreStatus } from "../lifecycle/nodes/restore-hold.ts";
+import { getStackVersions } from "../lifecycle/stacks/stored-files.ts";
+import { postponeExpiry } from "../lifecycle/services/ownership/stack-expiry.ts";
+import { type StackDeps, cancelDeployment, deployStack, removeStack } from "../lifecycle/stacks/requests/stacks.ts";
+import { watchDeployment } from "../lifecycle/stacks/requests/watch.ts";
+import { stats } from "../features/stats/stats.ts";
+import { steerUpdate } from "../lifecycle/services/steer-update.ts";
+import { getTask, listTasks } from "../lifecycle/services/tasks.ts";
+import { undoChange } from "../lifecycle/services/undo.ts";
+import { updateService } from "../lifecycle/services/update-service.ts";
+import { type CredentialDeps, createUser, rotateUser } from "../lifecycle/users/credentials.ts";
+import { currentUser, listUsers, removeUser, resolveUser, updateUser } from "../lifecycle/users/users.ts";
+import { failoverVolume } from "../lifecycle/volumes/failover/failover.ts";
+import { failoverProgress } from "../lifecycle/volumes/failover/progress.ts";
+import { forgetVolume } from "../lifecycle/volumes/forget.ts";
+import { listClusterVolumes } from "../lifecycle/volumes/list.ts";
+import { cancelVolumeMove, moveVolume } from "../lifecycle/volumes/move.ts";
+import { cancelOperation } from "../lifecycle/volumes/cancel.ts";
+import { pendingOperations } from "../lifecycle/volumes/operations.ts";
+import { removeStackVolume } from "../lifecycle/volumes/remove.ts";
+import { listStackVolumes } from "../lifecycle/stacks/volumes.ts";
+import { useVolume } from "../lifecycle/volumes/use.ts";
+import { watch } from "../features/streams/watch.ts";
+import { getRouteCa, retryCertificate } from "../features/certificates/handlers.ts";
+import { certifySignIn, signIn, signOut } from "../lifecycle/users/sign-ins.ts";
+import { setSso, ssoStatus } from "../lifecycle/users/sso.ts";
+import { rotateUserCa } from "../lifecycle/users/user-ca.ts";
+import { type WebhookDeps, listWebhooks, removeWebhook, setWebhook, testWebhook } from "../features/alerts/webhooks.ts";
+import { type WhyDeps, why } from "../features/why/why.ts";
+import { recoveryStatus, resumeRecovery } from "../features/state-backup/recovery/status.ts";
+import { type RunDeps, runService, watchRun } from "../features/one-off/handlers.ts";
+import { usePath } from "../lifecycle/volumes/use-path.ts";
+import type { TaskStreams } from "../mechanisms/calls/query-nodes.ts";
 
 export interface ControlDeps
   extends

@@ -1,5 +1,5 @@
 // The file system interface for code that must survive crashes. Any call can fail or be the last before a power
-// failure. The simulator's implementation loses unsynced data. Production uses manager/replication/storage/node-disk.ts.
+// failure. The simulator's implementation loses unsynced data. Production uses manager/persistence/replication/storage/node-disk.ts.
 
 export interface DiskFile {
   /** In bytes. */

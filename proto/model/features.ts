@@ -1,5 +1,5 @@
 // Lists the features added to stored objects since the preceding release. The store checks every write
-// (manager/store/transaction.ts). A test compares this list with the .proto files, so that no new field is missed.
+// (manager/persistence/store/transaction.ts). A test compares this list with the .proto files, so that no new field is missed.
 
 import { Mount_Type } from "../gen/specs.ts";
 import { type Feature, FeatureFinder } from "./feature-finder.ts";

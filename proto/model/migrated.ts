@@ -1,4 +1,4 @@
-// Tells whether the migrations of a release have run on the cluster's state (manager/migrations/).
+// Tells whether the migrations of a release have run on the cluster's state (manager/lifecycle/migrations/).
 
 import type { Cluster } from "../gen/objects.ts";
 import type { Feature } from "./feature-finder.ts";

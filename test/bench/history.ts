@@ -1,7 +1,7 @@
 // Measures history query time and history size after three days of the busy week (test/sim/week). The CLI and the
 // manager share one process. Days outside a query's range add no cost.
 
-import { commitEvents } from "../../manager/events/commit-events.ts";
+import { commitEvents } from "../../manager/features/events/commit-events.ts";
 import { withBusyWeek } from "../sim/week/on-disk.ts";
 import { DAY_MS, must } from "../sim/week/week.ts";
 import type { Bench } from "./main.ts";

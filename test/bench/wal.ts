@@ -11,8 +11,8 @@ import { silentLogger } from "../../proto/base/log.ts";
 import { systemRandom } from "../../proto/base/random.ts";
 import { StoreChange_Action, StoreChanges } from "../../proto/gen/control.ts";
 import { Task } from "../../proto/gen/objects.ts";
-import { nodeDisk } from "../../manager/replication/storage/node-disk.ts";
-import { RaftStorage } from "../../manager/replication/storage/raft-storage.ts";
+import { nodeDisk } from "../../manager/persistence/replication/storage/node-disk.ts";
+import { RaftStorage } from "../../manager/persistence/replication/storage/raft-storage.ts";
 import { ratioOf } from "./support/statistics.ts";
 import type { BenchRow } from "./support/row.ts";
 

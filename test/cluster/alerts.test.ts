@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { labDir } from "../../deploy/lab/lab.ts";
-import { signedHeaders } from "../../manager/alerts/message.ts";
+import { signedHeaders } from "../../manager/features/alerts/message.ts";
 import { runProgram } from "./support/program.ts";
 import { openTestLab } from "./support/test-lab.ts";
 import { startWebhookReceiver } from "./support/webhook-receiver.ts";

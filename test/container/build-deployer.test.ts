@@ -10,7 +10,7 @@ import { DEFAULT_ID_MAP } from "../../agent/container/userns/range.ts";
 import type { GateDeps } from "../../deploy/daemon/access/deps.ts";
 import { restrictLocalImages } from "../../deploy/daemon/access/images/local.ts";
 import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
-import { imageRightsOf } from "../../manager/users/images/rights.ts";
+import { imageRightsOf } from "../../manager/lifecycle/users/images/rights.ts";
 import { systemClock as clock } from "../../proto/base/clock.ts";
 import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import { InventoryTag } from "../../proto/gen/blobs.ts";

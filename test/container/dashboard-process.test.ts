@@ -7,7 +7,7 @@ import { get } from "node:https";
 import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
 import { ServerProcess } from "../../deploy/daemon/dashboard/server-process.ts";
-import { dashboardKeys } from "../../manager/ca/dashboard-keys.ts";
+import { dashboardKeys } from "../../manager/mechanisms/ca/dashboard-keys.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger } from "../../proto/base/log.ts";
 import { DASHBOARD_SERVER_NAME } from "../../proto/model/routes/dashboard.ts";

@@ -8,7 +8,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { UserAuthority } from "../../manager/ca/user-authority.ts";
+import { UserAuthority } from "../../manager/mechanisms/ca/user-authority.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { seededRandom } from "../../proto/base/random.ts";
 import { runProgram } from "../cluster/support/program.ts";

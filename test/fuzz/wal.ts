@@ -2,9 +2,14 @@
 // decodes must survive being written again.
 
 import assert from "node:assert/strict";
-import * as payload from "../../manager/replication/storage/payload.ts";
-import { RecordType, decodeRecord, encodeRecord, findRecord } from "../../manager/replication/storage/record.ts";
-import { decodeSegment, encodeSegment } from "../../manager/replication/storage/segment.ts";
+import * as payload from "../../manager/persistence/replication/storage/payload.ts";
+import {
+  RecordType,
+  decodeRecord,
+  encodeRecord,
+  findRecord,
+} from "../../manager/persistence/replication/storage/record.ts";
+import { decodeSegment, encodeSegment } from "../../manager/persistence/replication/storage/segment.ts";
 import type { Target } from "./mutate.ts";
 
 const hard = { term: 2, vote: 1, commit: 7 };

@@ -8,10 +8,10 @@ import { createServer as createHttpsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { acmeRequester } from "../../deploy/daemon/outbound/acme-http.ts";
-import { createRoot } from "../../manager/ca/authority.ts";
-import { issueForHost } from "../../manager/ca/route-authority.ts";
-import type { AcmeHttp } from "../../manager/certificates/acme.ts";
-import { outside } from "../../manager/certificates/outside.ts";
+import { createRoot } from "../../manager/mechanisms/ca/authority.ts";
+import { issueForHost } from "../../manager/mechanisms/ca/route-authority.ts";
+import type { AcmeHttp } from "../../manager/features/certificates/acme.ts";
+import { outside } from "../../manager/features/certificates/outside.ts";
 import { aborted } from "../../proto/base/abort.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { systemRandom } from "../../proto/base/random.ts";
@@ -206,7 +206,7 @@ test("a rate limit, an oversized response and a link without TLS are stored as f
 });
 
 test("the library's own copy of the X.509 package does not disturb the cluster's CAs", async () => {
-  await import("../../manager/certificates/acme-client.ts");
+  await import("../../manager/features/certificates/acme-client.ts");
   const sources = { clock: systemClock, random: systemRandom };
   const root = await createRoot(sources);
   const { chain } = await issueForHost(sources, root, { host: HOST, lifetimeMs: 60_000 });

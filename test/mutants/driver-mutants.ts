@@ -12,7 +12,7 @@ const WRITING: readonly Mutant[] = [
   {
     it: "answers peers before what it answers for is on the disk",
     edits: [
-      edit("replication/append-loop.ts", {
+      edit("persistence/replication/append-loop.ts", {
         find: "    this.#queue.push(work);\n    this.#start();",
         replace:
           "    const own = work.responses.filter((each) => each.to === each.from || each.from > 2 ** 53 - 3);\n" +
@@ -24,7 +24,7 @@ const WRITING: readonly Mutant[] = [
   {
     it: "does not write a vote before it gives it",
     edits: [
-      edit("replication/append-loop.ts", {
+      edit("persistence/replication/append-loop.ts", {
         find: "(hard.term === this.#written.term && hard.vote === this.#written.vote)",
         replace: "hard.term === this.#written.term",
       }),
@@ -33,7 +33,7 @@ const WRITING: readonly Mutant[] = [
   {
     it: "does not write a term before it speaks in it",
     edits: [
-      edit("replication/append-loop.ts", {
+      edit("persistence/replication/append-loop.ts", {
         find: "hard === null || (hard.term === this.#written.term && hard.vote === this.#written.vote)",
         replace: "hard === null || hard.term > 0",
       }),
@@ -42,7 +42,7 @@ const WRITING: readonly Mutant[] = [
   {
     it: "joins writes without cutting what a later one replaces",
     edits: [
-      edit("replication/append-loop.ts", {
+      edit("persistence/replication/append-loop.ts", {
         find: "while (from !== undefined && (entries.at(-1)?.index ?? 0) >= from) entries.pop();",
         replace: "",
       }),
@@ -51,7 +51,7 @@ const WRITING: readonly Mutant[] = [
   {
     it: "writes records without syncing them",
     edits: [
-      edit("replication/storage/wal.ts", {
+      edit("persistence/replication/storage/wal.ts", {
         find: "await this.#file.writeDurably(bytes, this.#offset);",
         replace: "await this.#file.write(bytes, this.#offset);",
       }),
@@ -60,7 +60,7 @@ const WRITING: readonly Mutant[] = [
   {
     it: "begins a segment without syncing the folder",
     edits: [
-      edit("replication/storage/wal.ts", {
+      edit("persistence/replication/storage/wal.ts", {
         find: "await disk.rename({ from: spare.path, to: path });\n      await disk.syncDir(dir);",
         replace: "await disk.rename({ from: spare.path, to: path });",
       }),
@@ -69,7 +69,7 @@ const WRITING: readonly Mutant[] = [
   {
     it: "trusts a last record that may only look written",
     edits: [
-      edit("replication/storage/wal.ts", {
+      edit("persistence/replication/storage/wal.ts", {
         find: "      await file.write(end.lastRecord.bytes, end.lastRecord.offset);\n",
         replace: "",
       }),
@@ -78,13 +78,16 @@ const WRITING: readonly Mutant[] = [
   {
     it: "drops segments of the log that still hold what is needed",
     edits: [
-      edit("replication/storage/wal.ts", { find: "segment.top = Math.max(segment.top, write.top);", replace: "" }),
+      edit("persistence/replication/storage/wal.ts", {
+        find: "segment.top = Math.max(segment.top, write.top);",
+        replace: "",
+      }),
     ],
   },
   {
     it: "goes on with a log after a sync failed",
     edits: [
-      edit("replication/storage/wal.ts", {
+      edit("persistence/replication/storage/wal.ts", {
         find: "      await this.#file.writeDurably(bytes, this.#offset);",
         replace: "      await this.#file.writeDurably(bytes, this.#offset).catch(() => this.#file.sync());",
       }),
@@ -93,7 +96,7 @@ const WRITING: readonly Mutant[] = [
   {
     it: "loses keys that the log is still sealed with",
     edits: [
-      edit("replication/storage/key-ring.ts", {
+      edit("persistence/replication/storage/key-ring.ts", {
         find: "before.filter((each) => this.#used.has(each.id))",
         replace: "before.slice(-1).filter((each) => this.#used.has(each.id))",
       }),
@@ -101,7 +104,9 @@ const WRITING: readonly Mutant[] = [
   },
   {
     it: "names a snapshot before it is on the disk",
-    edits: [edit("replication/storage/snapshot-file.ts", { find: "    await file.sync();\n", replace: "" })],
+    edits: [
+      edit("persistence/replication/storage/snapshot-file.ts", { find: "    await file.sync();\n", replace: "" }),
+    ],
   },
 ];
 
@@ -109,7 +114,7 @@ const APPLYING: readonly Mutant[] = [
   {
     it: "applies entries when they are written, not when they are committed",
     edits: [
-      edit("replication/replicated-log-loop.ts", {
+      edit("persistence/replication/replicated-log-loop.ts", {
         find: "if (message.to === APPEND_THREAD) this.#append.push(message);",
         replace:
           "if (message.to === APPEND_THREAD) {\n        this.#append.push(message);\n" +
@@ -120,7 +125,7 @@ const APPLYING: readonly Mutant[] = [
   {
     it: "says of a change whose fate is unknown that it was not made",
     edits: [
-      edit("replication/proposals.ts", {
+      edit("persistence/replication/proposals.ts", {
         find: 'each.resolve({ kind: "ambiguous", reason })',
         replace: 'each.resolve({ kind: "dropped", reason })',
       }),
@@ -129,7 +134,7 @@ const APPLYING: readonly Mutant[] = [
   {
     it: "says of its changes that they were not made as soon as it is deposed",
     edits: [
-      edit("replication/replicated-log.ts", {
+      edit("persistence/replication/replicated-log.ts", {
         find: 'this.#proposals.dropQueued("this manager is no longer the leader");',
         replace: "this.#proposals.applied({ term: Infinity });",
       }),
@@ -138,7 +143,7 @@ const APPLYING: readonly Mutant[] = [
   {
     it: "acknowledges changes as soon as they are in its own log",
     edits: [
-      edit("replication/proposals.ts", {
+      edit("persistence/replication/proposals.ts", {
         find: "    for (const [offset, each] of batch.entries())\n      this.#flights.push({ ...each, index: firstIndex + offset, term, sinceMs });",
         replace:
           '    for (const [offset, each] of batch.entries()) {\n      each.onCommit(firstIndex + offset);\n      each.resolve({ kind: "committed", index: firstIndex + offset });\n' +
@@ -149,7 +154,7 @@ const APPLYING: readonly Mutant[] = [
   {
     it: "leads before it has applied an entry of its own term",
     edits: [
-      edit("replication/replicated-log.ts", {
+      edit("persistence/replication/replicated-log.ts", {
         find: 'status.role === "leader" && this.#loop.applied.term === status.hard.term && !this.isRemoved',
         replace: 'status.role === "leader" && !this.isRemoved',
       }),
@@ -158,7 +163,7 @@ const APPLYING: readonly Mutant[] = [
   {
     it: "leaves the state as it was when a snapshot is put in place",
     edits: [
-      edit("replication/replicated-log-loop.ts", {
+      edit("persistence/replication/replicated-log-loop.ts", {
         find: "    this.#hooks.onSnapshot({ index: meta.index, bytes });\n",
         replace: "",
       }),
@@ -167,7 +172,7 @@ const APPLYING: readonly Mutant[] = [
   {
     it: "saves snapshots with the membership of the one before",
     edits: [
-      edit("replication/replicated-log-loop.ts", {
+      edit("persistence/replication/replicated-log-loop.ts", {
         find: "applied: () => ({ meta: { ...this.#applied, membership: this.#membership }, pieces: options.snapshot }),",
         replace:
           "applied: () => ({ meta: { ...this.#applied, membership: storage.membership.members.length > 0 ? storage.membership : this.#membership }, pieces: options.snapshot }),",
@@ -177,7 +182,7 @@ const APPLYING: readonly Mutant[] = [
   {
     it: "forgets the removed members",
     edits: [
-      edit("replication/membership.ts", {
+      edit("persistence/replication/membership.ts", {
         find: "removed: [...before.removed, ...gone].slice(-REMOVED_MAX)",
         replace: "removed: [...before.removed, ...gone].slice(REMOVED_MAX)",
       }),
@@ -189,7 +194,7 @@ const READING: readonly Mutant[] = [
   {
     it: "reads without asking a majority",
     edits: [
-      edit("replication/replicated-log.ts", {
+      edit("persistence/replication/replicated-log.ts", {
         find: "return this.#reads.barrier(signal);",
         replace: "return Promise.resolve();",
       }),
@@ -198,7 +203,7 @@ const READING: readonly Mutant[] = [
   {
     it: "reads before it has applied what it must have seen",
     edits: [
-      edit("replication/reads.ts", {
+      edit("persistence/replication/reads.ts", {
         find: "const ready = this.#confirmed.filter((each) => each.index <= applied);",
         replace: "const ready = this.#confirmed.filter((each) => each.index <= applied + 1_000_000);",
       }),
@@ -207,7 +212,7 @@ const READING: readonly Mutant[] = [
   {
     it: "takes the answer to one read for that to another",
     edits: [
-      edit("replication/reads.ts", {
+      edit("persistence/replication/reads.ts", {
         find: "context: this.#options.random.bytes(16)",
         replace: "context: new Uint8Array(16)",
       }),
@@ -216,7 +221,7 @@ const READING: readonly Mutant[] = [
   {
     it: "reads although it was refused",
     edits: [
-      edit("replication/reads.ts", {
+      edit("persistence/replication/reads.ts", {
         find: "else this.#refuse(round);",
         replace: "else this.#confirmed.push({ index: 0, barriers: round.barriers });",
       }),
@@ -228,7 +233,7 @@ const STORE: readonly Mutant[] = [
   {
     it: "builds on changes that were not made",
     edits: [
-      edit("store/store.ts", {
+      edit("persistence/store/store.ts", {
         find: "object: this.#committed.rows[kind].get(object.id) });",
         replace: "object: this.#newest.rows[kind].get(object.id) });",
       }),
@@ -237,7 +242,7 @@ const STORE: readonly Mutant[] = [
   {
     it: "keeps objects that a restored state does not hold",
     edits: [
-      edit("store/store.ts", {
+      edit("persistence/store/store.ts", {
         find: "for (const { kind, object } of gone.values()) {",
         replace: "for (const { kind, object } of [...gone.values()].slice(1_000)) {",
       }),
@@ -249,17 +254,20 @@ const EVENTS: readonly Mutant[] = [
   {
     it: "has no events for what is removed",
     edits: [
-      edit("events/commit-events.ts", {
+      edit("features/events/commit-events.ts", {
         find: "drafts.push(stack === undefined",
         replace: 'if (change.action !== "remove") drafts.push(stack === undefined',
       }),
     ],
   },
-  { it: "has no events for leaders", edits: [edit("events/election.ts", { find: "{ elected });", replace: "{});" })] },
+  {
+    it: "has no events for leaders",
+    edits: [edit("features/events/election.ts", { find: "{ elected });", replace: "{});" })],
+  },
   {
     it: "loses the events of an entry now and then",
     edits: [
-      edit("history/recorder.ts", {
+      edit("features/history/recorder.ts", {
         find: "this.#add(current, logged);",
         replace: "if (logged.index % 50 !== 0) this.#add(current, logged);",
       }),

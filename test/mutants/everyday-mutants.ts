@@ -9,12 +9,12 @@ function mutant(it: string, edit: Edit): Mutant {
 
 export const EVERYDAY_MUTANTS: readonly Mutant[] = [
   mutant("scales onto another copy of a volume", {
-    file: "control/services/split-data.ts",
+    file: "lifecycle/services/split-data.ts",
     find: "homes.length === 0",
     replace: "true",
   }),
   mutant("scales a service that keeps an anonymous volume", {
-    file: "control/services/anonymous-volumes.ts",
+    file: "lifecycle/services/anonymous-volumes.ts",
     find: "paths.length === 0 || isGlobal(spec)",
     replace: "true",
   }),
@@ -29,17 +29,17 @@ export const EVERYDAY_MUTANTS: readonly Mutant[] = [
     replace: 'isPerTask(device) ? "none" : "shared"',
   }),
   mutant("keeps no anonymous volume", {
-    file: "volumes/anonymous.ts",
+    file: "mechanisms/volumes/anonymous.ts",
     find: 'isJob(spec) || spec.anonymousVolumes === "discard"',
     replace: "true",
   }),
   mutant("forgets a kept volume with its service", {
-    file: "control/services/first-volumes.ts",
+    file: "lifecycle/services/first-volumes.ts",
     find: "service === requested.name",
     replace: 'service === ""',
   }),
   mutant("gives a one-off command a writable stand-in", {
-    file: "control/one-off/mounts.ts",
+    file: "features/one-off/mounts.ts",
     find: "guarded.get(mount) === false) return Mount.create({ type: Mount_Type.TMPFS, target, readOnly: true })",
     replace: "guarded.has(mount)) return Mount.create({ type: Mount_Type.TMPFS, target })",
   }),

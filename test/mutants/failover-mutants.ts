@@ -51,14 +51,16 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
     ],
   ],
   "../agent/volume/epoch-jobs.ts": [["promotes without waiting", 3, "work.value.awaitsLease === true", "false"]],
-  "volumes/replicas/promote.ts": [["does not tell the standby to wait", 8, "leaseOf(tx, source)?.armed", "false"]],
-  "volumes/failover/leases.ts": [
+  "mechanisms/volumes/replicas/promote.ts": [
+    ["does not tell the standby to wait", 8, "leaseOf(tx, source)?.armed", "false"],
+  ],
+  "mechanisms/volumes/failover/leases.ts": [
     ["arms a later lease than the requested one", 13, "lease?.id !== leaseId", "!lease"],
     ["keeps a disarmed lease", 4, "tx.volumeJobs.remove(leaseId)", ""],
     ["tells a replaced home that it is current", 3, " || isOutdated(tx, copy)", ""],
     ["disarms before a restored state has its reports", 21, "node.volumesUnreported && !isDown(node)", "false"],
   ],
-  "dispatcher/dispatcher.ts": [
+  "mechanisms/dispatcher/dispatcher.ts": [
     [
       "disarms without waiting for the commit",
       19,
@@ -66,14 +68,14 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
       "((fn) => new Promise((resolve, reject) => store.update((tx) => resolve(fn(tx))).catch(reject)))((tx) => disarmLease(",
     ],
   ],
-  "volumes/failover/protection.ts": [
+  "mechanisms/volumes/failover/protection.ts": [
     ["takes a new lease for armed", 4, "peerNodeId: home.nodeId, work", "peerNodeId: home.nodeId, armed: true, work"],
     ["does not wait for a hung daemon's watchdog", 5, "hostAnswers === true", "false"],
   ],
-  "volumes/failover/shutdown.ts": [
+  "mechanisms/volumes/failover/shutdown.ts": [
     ["lets a host shut down before the move", 7, "protection !== undefined &&", "false &&"],
   ],
-  "backup/restore-volumes.ts": [["restores armed leases", 20, "!isEpochJob(job)", "false"]],
+  "features/state-backup/restore-volumes.ts": [["restores armed leases", 20, "!isEpochJob(job)", "false"]],
 };
 
 export const FAILOVER_MUTANTS: readonly Mutant[] = Object.entries(ROWS).flatMap(([file, rows]) =>

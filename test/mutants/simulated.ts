@@ -36,7 +36,7 @@ const COPIED = [
   EVERYDAY_TEST,
 ];
 /** These tests may catch a mutant that survives the simulator. */
-const UNIT_TESTS = "test/unit/manager/{replication,store}/{raft-storage,replicat,append,store}*.test.ts";
+const UNIT_TESTS = "test/unit/manager/persistence/{replication,store}/{raft-storage,replicat,append,store}*.test.ts";
 /** A timeout does not count as catching a mutant, because a passing run can take this long on a busy host. */
 const TIMEOUT_MS = 600_000;
 

@@ -4,17 +4,17 @@ import type { Edit, Mutant } from "./mutants.ts";
 
 const EDITS: Readonly<Record<string, Edit>> = {
   "takes half of the managers for a quorum": {
-    file: "control/nodes/quorum.ts",
+    file: "lifecycle/nodes/quorum.ts",
     find: "left > voters.length / 2",
     replace: "left >= voters.length / 2",
   },
   "does not wait for delayed replacements": {
-    file: "leader/dry-run-outage.ts",
+    file: "features/simulation/dry-run-outage.ts",
     find: "deadline > now",
     replace: "false",
   },
   "counts replicas that fail with their home": {
-    file: "readiness/whatif/volumes.ts",
+    file: "features/whatif/volumes.ts",
     find: "whyLost(view, copy) === undefined",
     replace: "true",
   },

@@ -6,7 +6,7 @@ import { apiSpecJson } from "../../deploy/docker/json/swarm/api-spec.ts";
 import { valueAt } from "../../deploy/docker/json/swarm/json-paths.ts";
 import { describeFileReferences } from "../../proto/model/secrets/files.ts";
 import { variableValue } from "../../proto/model/secrets/variables.ts";
-import { mapReferences } from "../../manager/control/secrets/references.ts";
+import { mapReferences } from "../../manager/mechanisms/secret-store/references.ts";
 import { FileKind } from "../../proto/gen/files.ts";
 import { LOCAL } from "../support/clusters/network-control.ts";
 import { ServiceCluster, created } from "./support/service-front-ends.ts";

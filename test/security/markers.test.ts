@@ -8,7 +8,7 @@ import { buffer } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
-import { decryptBackup } from "../../manager/backup/encryption.ts";
+import { decryptBackup } from "../../manager/features/state-backup/encryption.ts";
 import { runningImage, startLabRegistry } from "../cluster/support/lab-registry.ts";
 import { DEMO } from "../cluster/support/network-probes.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";

@@ -8,7 +8,7 @@ import { Node } from "../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec, NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { THIS_RELEASE } from "../../proto/model/levels.ts";
 import { normalizeNode } from "../../proto/model/objects.ts";
-import type { Store } from "../../manager/store/store.ts";
+import type { Store } from "../../manager/persistence/store/store.ts";
 import type { Machine, Running } from "./machine.ts";
 
 export interface AdminOptions {

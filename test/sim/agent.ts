@@ -2,7 +2,7 @@
 // and advances and reports each task one state at a time. It is told where the leader is, and its task state outlives
 // any manager.
 
-import type { Dispatcher } from "../../manager/dispatcher/dispatcher.ts";
+import type { Dispatcher } from "../../manager/mechanisms/dispatcher/dispatcher.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { because } from "../../proto/base/reason.ts";

@@ -11,8 +11,8 @@ import {
   type Term,
   type TraceEvent,
 } from "raft-ts";
-import { Store } from "../../manager/store/store.ts";
-import type { ReadTx } from "../../manager/store/tx.ts";
+import { Store } from "../../manager/persistence/store/store.ts";
+import type { ReadTx } from "../../manager/persistence/store/tx.ts";
 import { StoreChanges } from "../../proto/gen/control.ts";
 import { encoded } from "../../proto/model/encoded.ts";
 import { canonicalState } from "./canonical-state.ts";

@@ -1,11 +1,11 @@
 // Checks that every change has an event and every event a change. The expected list is built from committed entries,
 // without the event or history code, and compared with each manager's events at the end.
 
-import { EventReader } from "../../manager/events/reader.ts";
-import type { History } from "../../manager/history/types.ts";
-import { KIND_NAMES } from "../../manager/store/kinds.ts";
-import type { Store } from "../../manager/store/store.ts";
-import type { ReadTx } from "../../manager/store/tx.ts";
+import { EventReader } from "../../manager/features/events/reader.ts";
+import type { History } from "../../manager/features/history/types.ts";
+import { KIND_NAMES } from "../../manager/persistence/store/kinds.ts";
+import type { Store } from "../../manager/persistence/store/store.ts";
+import type { ReadTx } from "../../manager/persistence/store/tx.ts";
 import { type StoreChange, StoreChange_Action, StoreChanges } from "../../proto/gen/control.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
 import { Cluster } from "../../proto/gen/objects.ts";

@@ -1,6 +1,6 @@
 // Initial objects of the simulated cluster: its worker nodes, and filler objects that only take up space.
 
-import type { Store } from "../../manager/store/store.ts";
+import type { Store } from "../../manager/persistence/store/store.ts";
 import { Node, NodeStatus, NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec } from "../../proto/gen/specs.ts";
 import { normalizeNode } from "../../proto/model/objects.ts";

@@ -2,16 +2,16 @@
 // storage, store and leader passes, connected as in the daemon but without sockets or certificates.
 
 import { EMPTY_HARD_STATE, type RaftId } from "raft-ts";
-import { draftStore, createGroup } from "../../manager/membership/initial-state.ts";
-import type { HostProbe } from "../../manager/dispatcher/liveness/host-watch.ts";
-import type { Source } from "../../manager/history/fetcher.ts";
-import { HistoryStore } from "../../manager/history/history-store.ts";
-import type { History } from "../../manager/history/types.ts";
-import { LeaderServices, type LeaderServicesOptions } from "../../manager/leader/services.ts";
-import { RaftStorage } from "../../manager/replication/storage/raft-storage.ts";
-import { ReplicatedLog } from "../../manager/replication/replicated-log.ts";
-import type { Proposer, ReplayTarget } from "../../manager/store/proposer.ts";
-import { Store } from "../../manager/store/store.ts";
+import { draftStore, createGroup } from "../../manager/lifecycle/membership/initial-state.ts";
+import type { HostProbe } from "../../manager/mechanisms/dispatcher/liveness/host-watch.ts";
+import type { Source } from "../../manager/features/history/fetcher.ts";
+import { HistoryStore } from "../../manager/features/history/history-store.ts";
+import type { History } from "../../manager/features/history/types.ts";
+import { LeaderServices, type LeaderServicesOptions } from "../../manager/app/leader/services.ts";
+import { RaftStorage } from "../../manager/persistence/replication/storage/raft-storage.ts";
+import { ReplicatedLog } from "../../manager/persistence/replication/replicated-log.ts";
+import type { Proposer, ReplayTarget } from "../../manager/persistence/store/proposer.ts";
+import { Store } from "../../manager/persistence/store/store.ts";
 import { defined } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";

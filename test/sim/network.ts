@@ -2,11 +2,15 @@
 // reordered. Links are cut in one or both directions, and snapshots are sent in chunks and can be interrupted.
 
 import type { Message, RaftId } from "raft-ts";
-import type { Source } from "../../manager/history/fetcher.ts";
-import type { HistoryStore } from "../../manager/history/history-store.ts";
-import type { Member } from "../../manager/replication/membership.ts";
-import type { OutgoingSnapshot, Transport, TransportReceiver } from "../../manager/replication/transport.ts";
-import { messageFromWire, messageToWire } from "../../manager/replication/grpc/raft-wire.ts";
+import type { Source } from "../../manager/features/history/fetcher.ts";
+import type { HistoryStore } from "../../manager/features/history/history-store.ts";
+import type { Member } from "../../manager/persistence/replication/membership.ts";
+import type {
+  OutgoingSnapshot,
+  Transport,
+  TransportReceiver,
+} from "../../manager/persistence/replication/transport.ts";
+import { messageFromWire, messageToWire } from "../../manager/persistence/replication/grpc/raft-wire.ts";
 import { THIS_RELEASE } from "../../proto/model/levels.ts";
 import { aborted } from "../../proto/base/abort.ts";
 import { defined } from "../../proto/base/assert.ts";

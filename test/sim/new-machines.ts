@@ -1,7 +1,7 @@
 // Creates a run's manager hosts, with random settings, the initial state and the checks that follow each write.
 
-import type { HostProbe } from "../../manager/dispatcher/liveness/host-watch.ts";
-import type { Store } from "../../manager/store/store.ts";
+import type { HostProbe } from "../../manager/mechanisms/dispatcher/liveness/host-watch.ts";
+import type { Store } from "../../manager/persistence/store/store.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import { checkClusterInvariants } from "../support/clusters/cluster-invariants.ts";
 import { createMachines } from "./admin.ts";

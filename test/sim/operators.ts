@@ -2,10 +2,10 @@
 // services, and drain, pause and relabel nodes. Meanwhile workers lose their daemon, power or network. hosts.ts checks
 // every task start.
 
-import { type ServiceDeps, createService, removeService } from "../../manager/control/services/services.ts";
-import { updateService } from "../../manager/control/services/update-service.ts";
-import type { Store } from "../../manager/store/store.ts";
-import { storeReports } from "../../manager/volumes/reports.ts";
+import { type ServiceDeps, createService, removeService } from "../../manager/lifecycle/services/services.ts";
+import { updateService } from "../../manager/lifecycle/services/update-service.ts";
+import type { Store } from "../../manager/persistence/store/store.ts";
+import { storeReports } from "../../manager/mechanisms/volumes/reports.ts";
 import { defined } from "../../proto/base/assert.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { Cluster } from "../../proto/gen/objects.ts";

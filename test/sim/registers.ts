@@ -1,8 +1,8 @@
 // Clients that swap and read a few registers in the store (labels of otherwise unused nodes), and record call times and
 // results for the linearizability checker. A write reported as not applied must never be visible.
 
-import type { Store } from "../../manager/store/store.ts";
-import type { ReadTx } from "../../manager/store/tx.ts";
+import type { Store } from "../../manager/persistence/store/store.ts";
+import type { ReadTx } from "../../manager/persistence/store/tx.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { Node } from "../../proto/gen/objects.ts";

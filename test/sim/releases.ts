@@ -2,9 +2,9 @@
 // one broken service. Each finished deploy must leave either its complete release or the complete last good one.
 
 import assert from "node:assert/strict";
-import { DEPLOY_TIMEOUT_MS, deploymentOf } from "../../manager/control/stack/deployments.ts";
-import { getStackVersions } from "../../manager/control/stack/versions.ts";
-import type { ReadTx } from "../../manager/store/tx.ts";
+import { DEPLOY_TIMEOUT_MS, deploymentOf } from "../../manager/lifecycle/stacks/deployments.ts";
+import { getStackVersions } from "../../manager/lifecycle/stacks/stored-files.ts";
+import type { ReadTx } from "../../manager/persistence/store/tx.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { DeploymentState, hasEnded } from "../../proto/model/service/stack.ts";

@@ -1,7 +1,7 @@
 // Service invariants beyond checkClusterInvariants. In every committed state, no update works on more slots than its parallelism
 // and no job exceeds its concurrency. Further checks apply once the cluster has settled.
 
-import type { ReadTx } from "../../manager/store/tx.ts";
+import type { ReadTx } from "../../manager/persistence/store/tx.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
@@ -10,7 +10,7 @@ import { completionsOf, maxConcurrentOf, replicasOf } from "../../proto/model/se
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { UPDATE_CAUSE, currentPlan, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
-import { slotKey } from "../../manager/store/slot-name.ts";
+import { slotKey } from "../../manager/persistence/store/slot-name.ts";
 import { WORKERS } from "./initial-objects.ts";
 
 export class ServiceChecks {

@@ -2,16 +2,16 @@
 // and remove services of every mode, with images that run, crash, are rejected or never start. They also drain and
 // pause nodes, create and remove networks (some too small), and attach and detach services.
 
-import { createNetwork, removeNetwork } from "../../manager/control/networks/networks.ts";
+import { createNetwork, removeNetwork } from "../../manager/lifecycle/networks/networks.ts";
 import {
   type ServiceDeps,
   createService,
   findService,
   removeService,
-} from "../../manager/control/services/services.ts";
-import { steerUpdate } from "../../manager/control/services/steer-update.ts";
-import { updateService } from "../../manager/control/services/update-service.ts";
-import type { Store } from "../../manager/store/store.ts";
+} from "../../manager/lifecycle/services/services.ts";
+import { steerUpdate } from "../../manager/lifecycle/services/steer-update.ts";
+import { updateService } from "../../manager/lifecycle/services/update-service.ts";
+import type { Store } from "../../manager/persistence/store/store.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { SteerUpdateRequest_Action } from "../../proto/gen/control.ts";

@@ -1,7 +1,7 @@
 // The interface of a workload: user actions, faults and checks. simulation.ts can run any workload.
 
-import type { Store } from "../../manager/store/store.ts";
-import type { ReadTx } from "../../manager/store/tx.ts";
+import type { Store } from "../../manager/persistence/store/store.ts";
+import type { ReadTx } from "../../manager/persistence/store/tx.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";

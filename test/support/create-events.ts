@@ -1,8 +1,8 @@
 // Replays a small store as create events.
 
-import { Resync } from "../../manager/leader/resync.ts";
-import type { StoreEvent } from "../../manager/store/events.ts";
-import type { ReadTx } from "../../manager/store/tx.ts";
+import { Resync } from "../../manager/passes/resync.ts";
+import type { StoreEvent } from "../../manager/persistence/store/events.ts";
+import type { ReadTx } from "../../manager/persistence/store/tx.ts";
 
 /** Returns all objects at once, for small views or when blocking does not matter. */
 export function allCreateEvents(view: ReadTx): readonly StoreEvent[] {

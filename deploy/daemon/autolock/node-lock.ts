@@ -1,5 +1,5 @@
 // This node's side of autolock: the lock file in `<state>/node/`, the encryption of the node's key, and unlocking with
-// a systemd credential. Only managers have a lock file. manager/autolock/ changes its key.
+// a systemd credential. Only managers have a lock file. manager/features/autolock/ changes its key.
 
 import { existsSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";

@@ -17,7 +17,7 @@ export function hasSucceeded({ state }: NormalizedRegistryCredential): boolean {
 
 /**
  * Of one registry's credentials, returns those that 0.4.0 shares among services. Once an upgrade has finished there are
- * none, because no credentials are in the state SUCCEEDED (manager/migrations/shared-credentials.ts).
+ * none, because no credentials are in the state SUCCEEDED (manager/lifecycle/migrations/shared-credentials.ts).
  */
 export function fallbackCredential(
   credentials: readonly NormalizedRegistryCredential[],

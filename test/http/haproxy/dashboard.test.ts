@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { createServer } from "node:https";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { dashboardKeys } from "../../../manager/ca/dashboard-keys.ts";
+import { dashboardKeys } from "../../../manager/mechanisms/ca/dashboard-keys.ts";
 import { serverContext } from "../../../proto/rpc/tls.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
 import { newRoot } from "../../support/fixtures/root-ca.ts";

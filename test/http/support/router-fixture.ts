@@ -10,7 +10,7 @@ import { abortConnections } from "../../../agent/router/process/abort-connection
 import { openHaproxyProcess } from "../../../agent/router/process/haproxy-process.ts";
 import { openRouter } from "../../../agent/router/router.ts";
 import type { HaproxyProcess, Router } from "../../../agent/router/types.ts";
-import { UserAuthority } from "../../../manager/ca/user-authority.ts";
+import { UserAuthority } from "../../../manager/mechanisms/ca/user-authority.ts";
 import { NetworkWorker } from "../../../native/index.ts";
 import { systemClock as clock } from "../../../proto/base/clock.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";

@@ -13,7 +13,7 @@ import { rewordSource, rewriteTest, tagsOf } from "./rewrite.ts";
 
 /** Their text is for other programs, is stored as data, or is a copy of released wording. */
 const NOT_REWORDED: readonly string[] = [
-  "manager/migrations/status-reasons.ts",
+  "manager/lifecycle/migrations/status-reasons.ts",
   "agent/engine/standalone/records.ts",
   "agent/network/mesh/data-path-rules.ts",
   "agent/router/config/",
@@ -27,7 +27,7 @@ const NOT_REWORDED: readonly string[] = [
 const NOT_RUN: readonly string[] = [
   "test/unit/docs/",
   "test/unit/deploy/packaging/",
-  "test/unit/manager/replication/driver-mutants.test.ts",
+  "test/unit/manager/persistence/replication/driver-mutants.test.ts",
 ];
 
 const isUnder = (path: string, starts: readonly string[]): boolean => starts.some((start) => path.startsWith(start));

@@ -1,7 +1,7 @@
 // Reads a copy of a manager's state directory without its unlock key.
 
-import { nodeDisk } from "../../../manager/replication/storage/node-disk.ts";
-import { RaftStorage } from "../../../manager/replication/storage/raft-storage.ts";
+import { nodeDisk } from "../../../manager/persistence/replication/storage/node-disk.ts";
+import { RaftStorage } from "../../../manager/persistence/replication/storage/raft-storage.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { systemRandom } from "../../../proto/base/random.ts";

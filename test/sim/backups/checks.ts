@@ -1,6 +1,6 @@
 // Compares what the managers report about restores with what really happens on the workers.
 
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import { VolumeRestore_Phase as Phase, type VolumeRestore } from "../../../proto/gen/backups.ts";
 import { NodeStatus_State, type Task } from "../../../proto/gen/objects.ts";
 import { isAwaited, recoveryOf } from "../../../proto/model/recovery.ts";

@@ -1,8 +1,8 @@
 // What operators do in a run with backups. Everything goes through the leader's API.
 
-import type { ClusterControl } from "../../../manager/control/cluster-control.ts";
-import type { ReadTx } from "../../../manager/store/tx.ts";
-import { copyId } from "../../../manager/volumes/copies.ts";
+import type { ClusterControl } from "../../../manager/mechanisms/calls/cluster-control.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
+import { copyId } from "../../../manager/mechanisms/volumes/copies.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";

@@ -1,9 +1,9 @@
 // The cluster at the start of a run with backups. It has just been recovered, and one volume still waits for a node.
 
-import { createService } from "../../../manager/control/services/services.ts";
-import type { Store } from "../../../manager/store/store.ts";
-import { copyId } from "../../../manager/volumes/copies.ts";
-import { setRecovery } from "../../../manager/volumes/recovery/pass.ts";
+import { createService } from "../../../manager/lifecycle/services/services.ts";
+import type { Store } from "../../../manager/persistence/store/store.ts";
+import { copyId } from "../../../manager/mechanisms/volumes/copies.ts";
+import { setRecovery } from "../../../manager/mechanisms/volumes/recovery/pass.ts";
 import { BackupRepository, BackupRetention, BackupSchedule } from "../../../proto/gen/backup-specs.ts";
 import { BackupDestination } from "../../../proto/gen/backups.ts";
 import { RecoveredVolume, Recovery, RecoveryBackup } from "../../../proto/gen/recovery.ts";

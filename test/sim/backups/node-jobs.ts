@@ -2,7 +2,7 @@
 // after a restart.
 
 import { type AssignedJob, AssignedJobs } from "../../../agent/volume/jobs/assigned.ts";
-import type { Dispatcher } from "../../../manager/dispatcher/dispatcher.ts";
+import type { Dispatcher } from "../../../manager/mechanisms/dispatcher/dispatcher.ts";
 import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { AssignmentsMessage } from "../../../proto/gen/dispatcher.ts";

@@ -1,6 +1,6 @@
 // The runs of `--volumes` that back up and restore volumes, under the faults and node changes of operators.ts.
 
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { Hosts } from "../hosts.ts";
 import { WORKERS } from "../initial-objects.ts";

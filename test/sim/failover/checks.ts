@@ -1,8 +1,8 @@
 // Checks, in real time and after every event, that one copy accepts writes and that a failover loses no more than the
 // service allows.
 
-import type { ReadTx } from "../../../manager/store/tx.ts";
-import { awaitsPromotion } from "../../../manager/volumes/replicas/cancel-failover.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
+import { awaitsPromotion } from "../../../manager/mechanisms/volumes/replicas/cancel-failover.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { epochOf } from "../../../proto/model/volume/epoch.ts";
 import type { WorkloadDeps } from "../workload.ts";

@@ -1,6 +1,6 @@
 // The steps that the scenarios of the failover workload are made of.
 
-import type { ClusterControl } from "../../../manager/control/cluster-control.ts";
+import type { ClusterControl } from "../../../manager/mechanisms/calls/cluster-control.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { DISARM_MS } from "../../../proto/model/volume/lease.ts";

@@ -1,7 +1,7 @@
 // Loses every manager, and restores the cluster's state from a backup while the workers keep running.
 
-import { encodeBackup } from "../../../manager/backup/format.ts";
-import { restoreGroup } from "../../../manager/backup/restore.ts";
+import { encodeBackup } from "../../../manager/features/state-backup/format.ts";
+import { restoreGroup } from "../../../manager/features/state-backup/restore.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { newRequest } from "../mixed/control/identity.ts";

@@ -1,9 +1,9 @@
 // The `--failover` workload: protects one volume, plays the seed's scenario, and requires that protection returns.
 
 import { NetworkTableCopy } from "../../../agent/network/table/table.ts";
-import { createRoot } from "../../../manager/ca/authority.ts";
-import { rootCaObject } from "../../../manager/ca/tokens.ts";
-import { theCluster } from "../../../manager/store/lookups.ts";
+import { createRoot } from "../../../manager/mechanisms/ca/authority.ts";
+import { rootCaObject } from "../../../manager/mechanisms/ca/tokens.ts";
+import { theCluster } from "../../../manager/persistence/store/lookups.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";

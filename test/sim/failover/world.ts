@@ -1,6 +1,6 @@
 // What the parts of the failover workload share.
 
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import type { NormalizedServiceSpec, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
 import { local, specOf } from "../../support/clusters/volume-cluster.ts";

@@ -1,9 +1,9 @@
 // The `--managers` workload. One of three managers dies and a worker replaces it. The seed selects how, and a fault at
 // one of the steps: 54 consecutive seeds cover every combination.
 
-import { theCluster } from "../../../manager/store/lookups.ts";
-import type { MemberView } from "../../../manager/membership/group-log.ts";
-import type { WriteTx } from "../../../manager/store/tx.ts";
+import { theCluster } from "../../../manager/persistence/store/lookups.ts";
+import type { MemberView } from "../../../manager/persistence/replication/group-log.ts";
+import type { WriteTx } from "../../../manager/persistence/store/tx.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { ManagerReplacement_State as State } from "../../../proto/gen/managers.ts";

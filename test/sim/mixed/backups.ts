@@ -1,6 +1,6 @@
 // Backups, retention, restores and restore tests of the stack's volumes, and in some runs the end of a recovery.
 
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import { VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { RestoreTestRequest } from "../../../proto/gen/restore-tests.ts";
 import { isAwaited, recoveryOf } from "../../../proto/model/recovery.ts";

@@ -1,7 +1,7 @@
 // Deploys good and broken releases of the stack, with a job, a secret and registry credentials, renames a service
 // that has volumes, and cancels deploys.
 
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { Deployment_State as State, StackFile, StackService, StackSpec } from "../../../proto/gen/stacks.ts";

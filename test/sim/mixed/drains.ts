@@ -1,7 +1,7 @@
 // Drains, pauses, relabels and rebalances the workers, and checks that this stops no task whose successor has no node.
 
-import type { ReadTx } from "../../../manager/store/tx.ts";
-import { awaitedRestore } from "../../../manager/volumes/backups/restores.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
+import { awaitedRestore } from "../../../manager/mechanisms/volumes/backups/restores.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { type NodeSpec, NodeSpec_Availability } from "../../../proto/gen/specs.ts";

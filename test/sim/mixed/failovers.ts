@@ -1,8 +1,8 @@
 // Takes workers away, most often the home of the replicated volume, and fails over to its replica.
 
-import type { ReadTx } from "../../../manager/store/tx.ts";
-import { whyTooFewManagers } from "../../../manager/volumes/failover/standby.ts";
-import { awaitsPromotion } from "../../../manager/volumes/replicas/cancel-failover.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
+import { whyTooFewManagers } from "../../../manager/mechanisms/volumes/failover/standby.ts";
+import { awaitsPromotion } from "../../../manager/mechanisms/volumes/replicas/cancel-failover.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedServiceSpec, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";

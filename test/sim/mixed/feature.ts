@@ -1,8 +1,8 @@
 // What one feature contributes to the mixed workload, and what all features share.
 
-import type { ClusterControl } from "../../../manager/control/cluster-control.ts";
-import type { Store } from "../../../manager/store/store.ts";
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import type { ClusterControl } from "../../../manager/mechanisms/calls/cluster-control.ts";
+import type { Store } from "../../../manager/persistence/store/store.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import type { AgentHooks } from "../agent.ts";
 import type { BackupWorld } from "../backups/world.ts";

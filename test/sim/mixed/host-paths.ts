@@ -1,7 +1,7 @@
 // Runs a single replica that writes to a host path, and stops, removes and replaces it. hosts.ts checks that every task
 // starts on the node that has the files, and never beside another writer.
 
-import { liveServiceNamed } from "../../../manager/store/lookups.ts";
+import { liveServiceNamed } from "../../../manager/persistence/store/lookups.ts";
 import { unlessCode } from "../../../proto/base/errors.ts";
 import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";

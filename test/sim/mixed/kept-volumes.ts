@@ -1,6 +1,6 @@
 // Updates a single replica whose image has a VOLUME. Once a task has run, every later one must mount its volume.
 
-import { liveServiceNamed } from "../../../manager/store/lookups.ts";
+import { liveServiceNamed } from "../../../manager/persistence/store/lookups.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
 import { specOf } from "../../support/clusters/volume-cluster.ts";

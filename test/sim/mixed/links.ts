@@ -1,6 +1,6 @@
 // Checks that followers, and the readers of a single-copy volume, run with the services that they are linked to.
 
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, isServing, wantsToRun } from "../../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../../proto/model/volume/move.ts";

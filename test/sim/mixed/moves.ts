@@ -1,7 +1,7 @@
 // Moves volumes and cancels moves. Afterwards each volume must have one usable copy.
 
-import type { ReadTx } from "../../../manager/store/tx.ts";
-import { isEpochJob } from "../../../manager/volumes/epochs/jobs.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
+import { isEpochJob } from "../../../manager/mechanisms/volumes/epochs/jobs.ts";
 import { VolumeMove_Phase as Phase } from "../../../proto/gen/volume-moves.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import { hasFailed } from "../../../proto/model/volume/jobs.ts";

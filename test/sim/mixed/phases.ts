@@ -1,7 +1,7 @@
 // Counts the leader changes that each phase of each operation meets. Most phases are too short to meet one by chance, so
 // the leader is also killed when they begin.
 
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { Feature, World } from "./feature.ts";
 

@@ -1,8 +1,8 @@
 // Deploys, renews and expires previews that have a replicated volume. In the end, none of them may be left. A rival
 // stack that claims the main stack's volume must always be rejected.
 
-import { liveServiceNamed } from "../../../manager/store/lookups.ts";
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import { liveServiceNamed } from "../../../manager/persistence/store/lookups.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import { unlessCode } from "../../../proto/base/errors.ts";
 import { StackService, StackSpec } from "../../../proto/gen/stacks.ts";
 import { ExpiryState, hasExpired } from "../../../proto/model/service/expiry.ts";

@@ -1,12 +1,12 @@
 // Follows the managers' advice where a volume is meant to wait for an operator. Anywhere else, that is a violation.
 
-import type { ReadTx } from "../../../manager/store/tx.ts";
-import { isLost } from "../../../manager/volumes/backups/restores.ts";
-import { FELL_SILENT } from "../../../manager/volumes/backups/restore-install.ts";
-import { copyId, isHome } from "../../../manager/volumes/copies.ts";
-import { relativesOf } from "../../../manager/volumes/epochs/blocked.ts";
-import { activationErrorOf } from "../../../manager/volumes/epochs/jobs.ts";
-import { adviceFor } from "../../../manager/volumes/remedies/remedies.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
+import { isLost } from "../../../manager/mechanisms/volumes/backups/restores.ts";
+import { FELL_SILENT } from "../../../manager/mechanisms/volumes/backups/restore-install.ts";
+import { copyId, isHome } from "../../../manager/mechanisms/volumes/copies.ts";
+import { relativesOf } from "../../../manager/mechanisms/volumes/epochs/blocked.ts";
+import { activationErrorOf } from "../../../manager/mechanisms/volumes/epochs/jobs.ts";
+import { adviceFor } from "../../../manager/mechanisms/volumes/remedies/remedies.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { VolumeRestore_Phase } from "../../../proto/gen/backups.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";

@@ -1,8 +1,8 @@
 // Runs two single replicas beside the stack: one on a local volume, which must not be scaled onto another copy, and one on
 // shared storage, which must not be replaced while its node is away. Every start of their tasks is checked.
 
-import { liveServiceNamed } from "../../../manager/store/lookups.ts";
-import { isLostWriter } from "../../../manager/volumes/writers.ts";
+import { liveServiceNamed } from "../../../manager/persistence/store/lookups.ts";
+import { isLostWriter } from "../../../manager/mechanisms/volumes/writers.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Mount } from "../../../proto/gen/specs.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";

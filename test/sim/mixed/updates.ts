@@ -1,7 +1,7 @@
 // Canaries, rollbacks and secret rotations beside the deploys. The checks of `--updates` apply to the stateless service.
 
-import { findService } from "../../../manager/control/services/services.ts";
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import { findService } from "../../../manager/lifecycle/services/services.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import { SteerUpdateRequest_Action as Steer } from "../../../proto/gen/control.ts";
 import { FileKind } from "../../../proto/gen/files.ts";
 import { type UpdateStatus, UpdateStatus_State as State } from "../../../proto/gen/objects.ts";

@@ -1,7 +1,7 @@
 // Work that needs no command: tasks crash, alerts are announced, a global service follows the nodes, and a lost node and
 // an expired join token are pruned. In the end the workers must run nothing but the serving tasks.
 
-import { createService } from "../../../manager/control/services/services.ts";
+import { createService } from "../../../manager/lifecycle/services/services.ts";
 import { Webhook } from "../../../proto/gen/alerts.ts";
 import { JoinToken } from "../../../proto/gen/join-tokens.ts";
 import { Node, NodeStatus_State } from "../../../proto/gen/objects.ts";

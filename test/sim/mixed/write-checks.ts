@@ -1,7 +1,7 @@
 // Checks that each volume has one writer, and that each task finds everything that the previous one wrote. Only a
 // complete restore or a requested failover may put other data in its place.
 
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import { VolumeRestore_Phase } from "../../../proto/gen/backups.ts";
 import { NodeStatus_State, type Task } from "../../../proto/gen/objects.ts";
 import { type Hosts, isReader } from "../hosts.ts";

@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
-import { PassRunner } from "../../../manager/leader/pass-runner.ts";
-import { leaderPasses } from "../../../manager/leader/reconcile-loop.ts";
-import { Store } from "../../../manager/store/store.ts";
-import type { ReadTx, WriteTx } from "../../../manager/store/tx.ts";
+import { PassRunner } from "../../../manager/passes/pass-runner.ts";
+import { leaderPasses } from "../../../manager/app/leader/reconcile-loop.ts";
+import { Store } from "../../../manager/persistence/store/store.ts";
+import type { ReadTx, WriteTx } from "../../../manager/persistence/store/tx.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";

@@ -1,7 +1,7 @@
 // One commit as the `--updates` checks see it: a service before and after, and what the workers really run. The checks
 // use only stored data and these helpers, and share no rule with the managers.
 
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import { NodeStatus_State, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { versionId } from "../../../proto/model/secrets/files.ts";

@@ -1,6 +1,6 @@
 // Runs the checks of `--updates` on every commit, once, on whichever manager applies it first.
 
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedService, NormalizedTaskSpec } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";

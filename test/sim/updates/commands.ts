@@ -1,10 +1,10 @@
 // The service commands of `--updates`, sent through the functions behind the API. A command often targets the same
 // service as the previous one, so that it hits an update in progress.
 
-import { type ServiceDeps, createService, findService } from "../../../manager/control/services/services.ts";
-import { steerUpdate } from "../../../manager/control/services/steer-update.ts";
-import { updateService } from "../../../manager/control/services/update-service.ts";
-import type { Store } from "../../../manager/store/store.ts";
+import { type ServiceDeps, createService, findService } from "../../../manager/lifecycle/services/services.ts";
+import { steerUpdate } from "../../../manager/lifecycle/services/steer-update.ts";
+import { updateService } from "../../../manager/lifecycle/services/update-service.ts";
+import type { Store } from "../../../manager/persistence/store/store.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { SteerUpdateRequest_Action as Steer, type UpdateServiceRequest } from "../../../proto/gen/control.ts";
 import { UpdateConfig_Order } from "../../../proto/gen/specs.ts";

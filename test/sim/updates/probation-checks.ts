@@ -1,7 +1,7 @@
 // Checks that an update stops at most half of the serving tasks, or its parallelism, until a new task has run for the
 // monitoring period. It reads only the store, so any workload can call it after each commit.
 
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
 import { currentPlan, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";

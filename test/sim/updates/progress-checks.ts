@@ -1,7 +1,7 @@
 // Checks that a slot that cannot run does not block other slots, that a full disk is avoided if another node has space,
 // and that `why` explains a start-first update that waits for its own old task.
 
-import { why } from "../../../manager/control/why/why.ts";
+import { why } from "../../../manager/features/why/why.ts";
 import { NodeSpec_Availability, UpdateConfig_Order } from "../../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";

@@ -1,8 +1,8 @@
 // The networks, secrets and configs of `--updates`. Each release gets new ones, so that removing those of an earlier release is possible.
 
-import { createFile, removeFile, setFile } from "../../../manager/control/secrets/write.ts";
-import { createNetwork, removeNetwork } from "../../../manager/control/networks/networks.ts";
-import type { ServiceDeps } from "../../../manager/control/services/services.ts";
+import { createFile, removeFile, setFile } from "../../../manager/lifecycle/secrets/write.ts";
+import { createNetwork, removeNetwork } from "../../../manager/lifecycle/networks/networks.ts";
+import type { ServiceDeps } from "../../../manager/lifecycle/services/services.ts";
 import { FileKind } from "../../../proto/gen/files.ts";
 import { FileSpec, NetworkSpec } from "../../../proto/gen/specs.ts";
 import type { NormalizedTaskSpec } from "../../../proto/model/objects.ts";

@@ -1,7 +1,7 @@
 // Tracks which releases of a service really ran. Between "certainly ran" and "certainly did not" is a margin in which a
 // manager may decide either way, because it learns of tasks late and may lose leadership before recording them.
 
-import { revisionsOf } from "../../../manager/store/revisions.ts";
+import { revisionsOf } from "../../../manager/persistence/store/revisions.ts";
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedTaskSpec } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";

@@ -2,7 +2,7 @@
 // Nodes are paused and drained, disks fill up, tasks are killed, and workers and leaders are lost. checks.ts checks
 // every commit.
 
-import type { Store } from "../../../manager/store/store.ts";
+import type { Store } from "../../../manager/persistence/store/store.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { DeploymentState, hasEnded } from "../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";

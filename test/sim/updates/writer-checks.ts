@@ -1,7 +1,7 @@
 // Checks that two services never write to the same data on a node. Any workload whose services do not share data on
 // purpose can call it after each commit.
 
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { mountSourceForSlot } from "../../../proto/model/volume/storage.ts";

@@ -2,7 +2,7 @@
 // node at a time, no task is replaced without a power cut, and in the end all nodes have the same version.
 
 import assert from "node:assert/strict";
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import {

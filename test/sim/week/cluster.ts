@@ -4,12 +4,12 @@
 import assert from "node:assert/strict";
 import { networkMetadataJson } from "../../../deploy/docker/json/network.ts";
 import { createControl } from "../../../manager/control/create-control.ts";
-import { authoredStore, withAuthors } from "../../../manager/events/authors.ts";
-import type { HistoryStore, HistoryStoreOptions } from "../../../manager/history/history-store.ts";
-import { leaderPasses } from "../../../manager/leader/reconcile-loop.ts";
-import { PassRunner } from "../../../manager/leader/pass-runner.ts";
-import { createHistoryQueries } from "../../../manager/history/query/handlers.ts";
-import { Store } from "../../../manager/store/store.ts";
+import { authoredStore, withAuthors } from "../../../manager/mechanisms/calls/authors.ts";
+import type { HistoryStore, HistoryStoreOptions } from "../../../manager/features/history/history-store.ts";
+import { leaderPasses } from "../../../manager/app/leader/reconcile-loop.ts";
+import { PassRunner } from "../../../manager/passes/pass-runner.ts";
+import { createHistoryQueries } from "../../../manager/control/history/handlers.ts";
+import { Store } from "../../../manager/persistence/store/store.ts";
 import { type Clock, systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { type Random, seededRandom } from "../../../proto/base/random.ts";

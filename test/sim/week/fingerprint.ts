@@ -1,9 +1,9 @@
 // A fingerprint of every byte of a state's objects. It is a sum, so that it can be updated incrementally.
 
 import { crc32 } from "node:zlib";
-import { type StoreEvent, messageOf } from "../../../manager/store/events.ts";
-import type { Kind, Objects } from "../../../manager/store/kinds.ts";
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import { type StoreEvent, messageOf } from "../../../manager/persistence/store/events.ts";
+import type { Kind, Objects } from "../../../manager/persistence/store/kinds.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import { StoreChange } from "../../../proto/gen/control.ts";
 import { allCreateEvents } from "../../support/create-events.ts";
 

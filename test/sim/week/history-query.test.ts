@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
-import { EventReader } from "../../../manager/events/reader.ts";
-import { KINDS, type Objects } from "../../../manager/store/kinds.ts";
+import { EventReader } from "../../../manager/features/events/reader.ts";
+import { KINDS, type Objects } from "../../../manager/persistence/store/kinds.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { Webhook } from "../../../proto/gen/alerts.ts";
 import { ManagerStatus, Meta, NodeStatus_State, RegistryCredential } from "../../../proto/gen/objects.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { nodeDisk } from "../../../manager/replication/storage/node-disk.ts";
+import { nodeDisk } from "../../../manager/persistence/replication/storage/node-disk.ts";
 import { FastCluster } from "./cluster.ts";
 import { BUSY, type WeekRecord, liveWeek } from "./week.ts";
 

@@ -2,7 +2,7 @@
 // history code.
 
 import assert from "node:assert/strict";
-import { findService } from "../../../manager/control/services/services.ts";
+import { findService } from "../../../manager/lifecycle/services/services.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { NodeDescription, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { newId } from "../../../proto/model/ids.ts";

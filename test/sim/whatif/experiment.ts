@@ -1,6 +1,6 @@
 // Acts on a simulated cluster step by step: calls its leader, cuts nodes off and waits for the containers to settle.
 
-import type { ClusterControl } from "../../../manager/control/cluster-control.ts";
+import type { ClusterControl } from "../../../manager/mechanisms/calls/cluster-control.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import type { Task } from "../../../proto/gen/objects.ts";
 import { isDown } from "../../../proto/model/node.ts";

@@ -1,6 +1,6 @@
 // Draws the nodes and services of a cluster whose failures are predicted.
 
-import type { Store } from "../../../manager/store/store.ts";
+import type { Store } from "../../../manager/persistence/store/store.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { Node } from "../../../proto/gen/objects.ts";

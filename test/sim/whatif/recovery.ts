@@ -1,6 +1,6 @@
 // Tries to recover a lost volume, to check the remedy that a prediction offers.
 
-import type { ClusterControl } from "../../../manager/control/cluster-control.ts";
+import type { ClusterControl } from "../../../manager/mechanisms/calls/cluster-control.ts";
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Impact } from "../../../proto/gen/whatif.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";

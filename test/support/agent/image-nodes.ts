@@ -6,8 +6,8 @@ import type { Descriptor, ManifestBytes, Origin } from "../../../agent/image/con
 import type { ContentSource } from "../../../agent/image/peers/blob-server.ts";
 import { ImagePeers } from "../../../agent/image/peers/peers.ts";
 import { ImageProvider } from "../../../agent/image/provide.ts";
-import { ImageSources } from "../../../manager/dispatcher/images/sources.ts";
-import type { Store } from "../../../manager/store/store.ts";
+import { ImageSources } from "../../../manager/mechanisms/dispatcher/images/sources.ts";
+import type { Store } from "../../../manager/persistence/store/store.ts";
 import { type Clock, systemClock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { silentLogger } from "../../../proto/base/log.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createControl } from "../../../manager/control/create-control.ts";
-import { deployerControl } from "../../../manager/users/deployer/control.ts";
+import { deployerControl } from "../../../manager/control/deployer/control.ts";
 import { VersionResponse } from "../../../proto/gen/local.ts";
 import { User, UserRole } from "../../../proto/gen/users.ts";
 import { VERSION } from "../../../proto/model/levels.ts";

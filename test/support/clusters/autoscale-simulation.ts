@@ -1,7 +1,7 @@
 // Simulates an autoscaled service second by second, with the real passes, two routers and random request arrivals. Tests
 // and the HTTP benchmark share it.
 
-import { REVIEW_MS } from "../../../manager/autoscale/advisor.ts";
+import { REVIEW_MS } from "../../../manager/features/autoscale/advisor.ts";
 import { type Random, seededRandom } from "../../../proto/base/random.ts";
 import { parseAutoscale } from "../../../proto/fields/autoscale.ts";
 import type { ScalingDecision } from "../../../proto/gen/objects.ts";

@@ -1,9 +1,9 @@
 // Simulates releases for the canary's judge: random requests for both versions, and one look each second as on the
 // leader. The unit tests assert on the outcomes, and the HTTP benchmark prints them.
 
-import { type Scatter, withInterval } from "../../../manager/orchestrator/canary/dispersion.ts";
-import { type Judgement, type Traffic, judge } from "../../../manager/orchestrator/canary/judge.ts";
-import { LOOK_INTERVAL_MS } from "../../../manager/orchestrator/canary/observer.ts";
+import { type Scatter, withInterval } from "../../../manager/mechanisms/orchestrator/canary/dispersion.ts";
+import { type Judgement, type Traffic, judge } from "../../../manager/mechanisms/orchestrator/canary/judge.ts";
+import { LOOK_INTERVAL_MS } from "../../../manager/mechanisms/orchestrator/canary/observer.ts";
 import { type Random, seededRandom } from "../../../proto/base/random.ts";
 import { LATENCY_BOUNDS_MS } from "../../../proto/model/routes/latency.ts";
 

@@ -1,12 +1,12 @@
 // A store with the control API, the leader's passes and its certificate issuer. Leaders can be replaced at any point.
 
 import assert from "node:assert/strict";
-import { CertificateIssuer, type IssuerOptions } from "../../../manager/certificates/issuer.ts";
-import { certificateStatus } from "../../../manager/certificates/status.ts";
-import type { ClusterControl } from "../../../manager/control/cluster-control.ts";
+import { CertificateIssuer, type IssuerOptions } from "../../../manager/features/certificates/issuer.ts";
+import { certificateStatus } from "../../../manager/mechanisms/routing/certificates/status.ts";
+import type { ClusterControl } from "../../../manager/mechanisms/calls/cluster-control.ts";
 import { createControl } from "../../../manager/control/create-control.ts";
-import { ReconcileLoop } from "../../../manager/leader/reconcile-loop.ts";
-import type { Store } from "../../../manager/store/store.ts";
+import { ReconcileLoop } from "../../../manager/app/leader/reconcile-loop.ts";
+import type { Store } from "../../../manager/persistence/store/store.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";

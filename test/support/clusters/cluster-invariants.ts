@@ -1,9 +1,9 @@
 // Invariants that must hold in every committed cluster state.
 
 import assert from "node:assert/strict";
-import { slotKey } from "../../../manager/store/slot-name.ts";
-import { type Span, offsetOf, spanOf } from "../../../manager/addresses/span.ts";
-import type { ReadTx } from "../../../manager/store/tx.ts";
+import { slotKey } from "../../../manager/persistence/store/slot-name.ts";
+import { type Span, offsetOf, spanOf } from "../../../manager/mechanisms/addresses/span.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import { type IpamConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
 import { NodeStatus_State, type TaskStatus } from "../../../proto/gen/objects.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";

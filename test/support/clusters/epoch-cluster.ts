@@ -2,11 +2,11 @@
 // starts on a copy that its node would not mount.
 
 import assert from "node:assert/strict";
-import { failoverVolume } from "../../../manager/control/volumes/failover/failover.ts";
-import { useVolume } from "../../../manager/control/volumes/use.ts";
-import { WITHDRAWN } from "../../../manager/volumes/epochs/withdraw.ts";
-import { CANCELLED_PROMOTION } from "../../../manager/volumes/replicas/cancel-failover.ts";
-import { endReport, storeReports, withAbsent } from "../../../manager/volumes/reports.ts";
+import { failoverVolume } from "../../../manager/lifecycle/volumes/failover/failover.ts";
+import { useVolume } from "../../../manager/lifecycle/volumes/use.ts";
+import { WITHDRAWN } from "../../../manager/mechanisms/volumes/epochs/withdraw.ts";
+import { CANCELLED_PROMOTION } from "../../../manager/mechanisms/volumes/replicas/cancel-failover.ts";
+import { endReport, storeReports, withAbsent } from "../../../manager/mechanisms/volumes/reports.ts";
 import { NodeStatus_State, VolumeSupport } from "../../../proto/gen/objects.ts";
 import type { Mount, VolumePolicy } from "../../../proto/gen/specs.ts";
 import { VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";

@@ -2,16 +2,16 @@
 // cluster invariants are checked after every run.
 
 import assert from "node:assert/strict";
-import { Advisor } from "../../../manager/autoscale/advisor.ts";
-import type { NodeReports } from "../../../manager/control/stack/unreachable.ts";
-import type { RouterStates } from "../../../manager/routing/list.ts";
-import { PassRunner } from "../../../manager/leader/pass-runner.ts";
-import { leaderPasses } from "../../../manager/leader/reconcile-loop.ts";
-import { allocateSubnets, poolsOf } from "../../../manager/addresses/subnets.ts";
-import { CanaryObserver } from "../../../manager/orchestrator/canary/observer.ts";
-import type { OpenRequests } from "../../../manager/orchestrator/open-requests.ts";
-import { Store } from "../../../manager/store/store.ts";
-import type { ReadTx, WriteTx } from "../../../manager/store/tx.ts";
+import { Advisor } from "../../../manager/features/autoscale/advisor.ts";
+import type { NodeReports } from "../../../manager/lifecycle/stacks/unreachable.ts";
+import type { RouterStates } from "../../../manager/mechanisms/routing/list.ts";
+import { PassRunner } from "../../../manager/passes/pass-runner.ts";
+import { leaderPasses } from "../../../manager/app/leader/reconcile-loop.ts";
+import { allocateSubnets, poolsOf } from "../../../manager/mechanisms/addresses/subnets.ts";
+import { CanaryObserver } from "../../../manager/mechanisms/orchestrator/canary/observer.ts";
+import type { OpenRequests } from "../../../manager/mechanisms/orchestrator/open-requests.ts";
+import { Store } from "../../../manager/persistence/store/store.ts";
+import type { ReadTx, WriteTx } from "../../../manager/persistence/store/tx.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import type { Reason } from "../../../proto/base/reason.ts";
 import {

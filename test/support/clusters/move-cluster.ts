@@ -2,8 +2,8 @@
 // checks that it does so alone and on the newest data.
 
 import assert from "node:assert/strict";
-import { cancelVolumeMove, startMove } from "../../../manager/control/volumes/move.ts";
-import { storeReports } from "../../../manager/volumes/reports.ts";
+import { cancelVolumeMove, startMove } from "../../../manager/lifecycle/volumes/move.ts";
+import { storeReports } from "../../../manager/mechanisms/volumes/reports.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeSpec_Availability, type VolumePolicy } from "../../../proto/gen/specs.ts";

@@ -1,10 +1,10 @@
 // The control API over an in-memory store with one node, for tests of networks and the services on them.
 
 import assert from "node:assert/strict";
-import { missingNetworks } from "../../../manager/allocator/predefined-networks.ts";
-import type { ClusterControl } from "../../../manager/control/cluster-control.ts";
+import { missingNetworks } from "../../../manager/mechanisms/allocator/predefined-networks.ts";
+import type { ClusterControl } from "../../../manager/mechanisms/calls/cluster-control.ts";
 import { createControl } from "../../../manager/control/create-control.ts";
-import type { Store } from "../../../manager/store/store.ts";
+import type { Store } from "../../../manager/persistence/store/store.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import type { ControlService } from "../../../proto/gen/control.ts";

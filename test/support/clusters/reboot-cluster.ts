@@ -1,11 +1,11 @@
 // A fake cluster whose hosts obey orders to reboot, with the real driver and real predictions.
 
 import assert from "node:assert/strict";
-import { rebootDriver } from "../../../manager/maintenance/reboot/driver.ts";
-import { type RebootDeps, startReboot } from "../../../manager/maintenance/reboot/start.ts";
-import { type Leader, current } from "../../../manager/maintenance/run.ts";
-import type { MemberView } from "../../../manager/membership/group-log.ts";
-import { managerMembers } from "../../../manager/membership/member-info.ts";
+import { rebootDriver } from "../../../manager/features/maintenance/reboot/driver.ts";
+import { type RebootDeps, startReboot } from "../../../manager/features/maintenance/reboot/start.ts";
+import { type Leader, current } from "../../../manager/features/maintenance/run.ts";
+import type { MemberView } from "../../../manager/persistence/replication/group-log.ts";
+import { managerMembers } from "../../../manager/persistence/replication/member-info.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { HOST_SHUTDOWN } from "../../../proto/model/task/status.ts";
 import { HostReport, HostReport_Progress, StartRebootRequest } from "../../../proto/gen/maintenance.ts";

@@ -1,7 +1,7 @@
 // A fake cluster that is driven with command lines, for tests of routes.
 
 import assert from "node:assert/strict";
-import { UserAuthority } from "../../../manager/ca/user-authority.ts";
+import { UserAuthority } from "../../../manager/mechanisms/ca/user-authority.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import { VersionResponse } from "../../../proto/gen/local.ts";

@@ -1,10 +1,10 @@
 // A leader's network feed over an in-memory store, with nodes that a test drives by hand, for tests of routing.
 
 import { NetworkTableCopy } from "../../../agent/network/table/table.ts";
-import { NetworkFeed } from "../../../manager/dispatcher/network/feed.ts";
-import { Routers } from "../../../manager/dispatcher/network/routers.ts";
-import { listRoutes } from "../../../manager/routing/list.ts";
-import type { Store } from "../../../manager/store/store.ts";
+import { NetworkFeed } from "../../../manager/mechanisms/dispatcher/network/feed.ts";
+import { Routers } from "../../../manager/mechanisms/dispatcher/network/routers.ts";
+import { listRoutes } from "../../../manager/mechanisms/routing/list.ts";
+import type { Store } from "../../../manager/persistence/store/store.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { NetworkTableMessage } from "../../../proto/gen/networks.ts";

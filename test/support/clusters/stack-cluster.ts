@@ -3,12 +3,12 @@
 
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
-import type { ClusterControl } from "../../../manager/control/cluster-control.ts";
+import type { ClusterControl } from "../../../manager/mechanisms/calls/cluster-control.ts";
 import { createControl } from "../../../manager/control/create-control.ts";
-import { findService } from "../../../manager/control/services/services.ts";
-import { findDeployment } from "../../../manager/control/stack/watch.ts";
-import { checkAvailable } from "../../../manager/stacks/available.ts";
-import type { RouterStates } from "../../../manager/routing/list.ts";
+import { findService } from "../../../manager/lifecycle/services/services.ts";
+import { findDeployment } from "../../../manager/lifecycle/stacks/requests/watch.ts";
+import { checkAvailable } from "../../../manager/lifecycle/stacks/available.ts";
+import type { RouterStates } from "../../../manager/mechanisms/routing/list.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import type { ControlService } from "../../../proto/gen/control.ts";

@@ -1,7 +1,7 @@
 // The inputs of predictions for a fake cluster.
 
 import { Readable } from "node:stream";
-import type { WhatIfDeps } from "../../../manager/readiness/whatif/predict.ts";
+import type { WhatIfDeps } from "../../../manager/features/whatif/predict.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";

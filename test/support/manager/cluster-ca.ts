@@ -12,13 +12,13 @@ import { RpcServer } from "../../../proto/rpc/server.ts";
 import { tlsCallerOf } from "../../../proto/rpc/tls-caller.ts";
 import { type NodeRoleName, type TlsIdentity, serverCredentials } from "../../../proto/rpc/tls.ts";
 import { newKeyAndRequest } from "../../../agent/identity/csr.ts";
-import { Authority, type Root, createRoot } from "../../../manager/ca/authority.ts";
-import { nodeCaHandlers } from "../../../manager/ca/handlers.ts";
-import { rootCaObject } from "../../../manager/ca/tokens.ts";
-import type { TunnelProbeDeps } from "../../../manager/ca/tunnel-probe.ts";
-import { ACCESS } from "../../../manager/rpc/access.ts";
-import type { Proposer } from "../../../manager/store/proposer.ts";
-import { Store } from "../../../manager/store/store.ts";
+import { Authority, type Root, createRoot } from "../../../manager/mechanisms/ca/authority.ts";
+import { nodeCaHandlers } from "../../../manager/mechanisms/ca/handlers.ts";
+import { rootCaObject } from "../../../manager/mechanisms/ca/tokens.ts";
+import type { TunnelProbeDeps } from "../../../manager/mechanisms/ca/tunnel-probe.ts";
+import { ACCESS } from "../../../manager/app/rpc/access.ts";
+import type { Proposer } from "../../../manager/persistence/store/proposer.ts";
+import { Store } from "../../../manager/persistence/store/store.ts";
 
 export interface ClusterCa {
   readonly root: Root;

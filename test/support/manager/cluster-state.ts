@@ -23,8 +23,8 @@ import {
 } from "../../../proto/model/objects.ts";
 import type { FeatureFinder } from "../../../proto/model/feature-finder.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
-import type { LevelGate } from "../../../manager/store/level-gate.ts";
-import { Store } from "../../../manager/store/store.ts";
+import type { LevelGate } from "../../../manager/persistence/store/level-gate.ts";
+import { Store } from "../../../manager/persistence/store/store.ts";
 
 /** Changes commit on the next tick, after an encoding round trip as in a real log. */
 export function memoryStore(clock: Clock, gate?: LevelGate, features?: FeatureFinder): Store {

@@ -2,7 +2,7 @@
 
 import { StoreChanges } from "../../../proto/gen/control.ts";
 import { encoded } from "../../../proto/model/encoded.ts";
-import type { ProposalResult, Proposer } from "../../../manager/store/proposer.ts";
+import type { ProposalResult, Proposer } from "../../../manager/persistence/store/proposer.ts";
 
 interface Held {
   readonly changes: StoreChanges;

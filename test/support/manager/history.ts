@@ -1,6 +1,6 @@
 // The real history store on an in-memory disk, without a log. It need not be running, as readers see unflushed commits.
 
-import { HistoryStore, type HistoryStoreOptions } from "../../../manager/history/history-store.ts";
+import { HistoryStore, type HistoryStoreOptions } from "../../../manager/features/history/history-store.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { SimDisk } from "../sim-disk.ts";

@@ -3,11 +3,11 @@
 
 import assert from "node:assert/strict";
 import { newKeyAndRequest } from "../../../agent/identity/csr.ts";
-import { Manager } from "../../../manager/manager.ts";
-import type { GroupManagerOptions } from "../../../manager/types.ts";
-import type { BootstrapResult } from "../../../manager/membership/bootstrap.ts";
-import type { ManagerNetwork } from "../../../manager/rpc/network.ts";
-import type { ManagerLink } from "../../../manager/rpc/peers.ts";
+import { Manager } from "../../../manager/app/manager.ts";
+import type { GroupManagerOptions } from "../../../manager/app/types.ts";
+import type { BootstrapResult } from "../../../manager/lifecycle/membership/bootstrap.ts";
+import type { ManagerNetwork } from "../../../manager/mechanisms/peers/network.ts";
+import type { ManagerLink } from "../../../manager/mechanisms/peers/peers.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { type Logger, silentLogger } from "../../../proto/base/log.ts";

@@ -1,9 +1,9 @@
 // Stores with history that replicate from a shared log, and an independent record to compare their history with.
 
 import assert from "node:assert/strict";
-import type { HistoryStore, HistoryStoreOptions } from "../../../manager/history/history-store.ts";
-import type { CommitRange, History } from "../../../manager/history/types.ts";
-import { Store, type StoreCommit } from "../../../manager/store/store.ts";
+import type { HistoryStore, HistoryStoreOptions } from "../../../manager/features/history/history-store.ts";
+import type { CommitRange, History } from "../../../manager/features/history/types.ts";
+import { Store, type StoreCommit } from "../../../manager/persistence/store/store.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { Service } from "../../../proto/gen/objects.ts";
 import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";

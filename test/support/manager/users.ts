@@ -2,7 +2,7 @@
 
 import { generateKeyPairSync } from "node:crypto";
 import type { ContextFile } from "../../../deploy/client/contexts/file.ts";
-import type { ClusterControl } from "../../../manager/control/cluster-control.ts";
+import type { ClusterControl } from "../../../manager/mechanisms/calls/cluster-control.ts";
 import { type CreateUserRequest, type IssuedCredential, UserRole, UserSpec } from "../../../proto/gen/users.ts";
 import { type NormalizedUser, normalizeUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";

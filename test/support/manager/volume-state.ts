@@ -1,8 +1,8 @@
 // A store with nodes, services that mount volumes, and records of volume copies.
 
-import { copyOn, putCopies } from "../../../manager/volumes/copies.ts";
-import { findNode } from "../../../manager/control/nodes/nodes.ts";
-import type { Store } from "../../../manager/store/store.ts";
+import { copyOn, putCopies } from "../../../manager/mechanisms/volumes/copies.ts";
+import { findNode } from "../../../manager/lifecycle/nodes/nodes.ts";
+import type { Store } from "../../../manager/persistence/store/store.ts";
 import { NodeDescription } from "../../../proto/gen/objects.ts";
 import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import { VERSION } from "../../../proto/model/levels.ts";

@@ -5,13 +5,13 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { type ReleaseInfo, THIS_RELEASE } from "../../../proto/model/levels.ts";
-import type { Member } from "../../../manager/replication/membership.ts";
+import type { Member } from "../../../manager/persistence/replication/membership.ts";
 import type {
   IncomingSnapshot,
   OutgoingSnapshot,
   Transport,
   TransportReceiver,
-} from "../../../manager/replication/transport.ts";
+} from "../../../manager/persistence/replication/transport.ts";
 
 export interface MemoryNetworkOptions {
   readonly clock: Clock;

@@ -13,13 +13,13 @@ import {
 } from "raft-ts";
 import { defined } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { type Membership, NO_MEMBERSHIP } from "../../../manager/replication/membership.ts";
+import { type Membership, NO_MEMBERSHIP } from "../../../manager/persistence/replication/membership.ts";
 import type {
   LogAppendResult,
   LogMeta,
   LogSnapshotMeta,
   LogStorage,
-} from "../../../manager/replication/replicated-log-storage.ts";
+} from "../../../manager/persistence/replication/replicated-log-storage.ts";
 
 /** The entries retained behind the newest snapshot, for followers that lag slightly. */
 const KEPT = 5;

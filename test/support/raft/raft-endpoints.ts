@@ -14,10 +14,10 @@ import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { RpcServer } from "../../../proto/rpc/server.ts";
 import { tlsCallerOf } from "../../../proto/rpc/tls-caller.ts";
 import { type NodeRoleName, clientCredentials, serverCredentials } from "../../../proto/rpc/tls.ts";
-import { GrpcTransport } from "../../../manager/replication/grpc/grpc-transport.ts";
-import { raftHandlers } from "../../../manager/replication/grpc/raft-handlers.ts";
-import { type Member } from "../../../manager/replication/membership.ts";
-import type { IncomingSnapshot, TransportReceiver } from "../../../manager/replication/transport.ts";
+import { GrpcTransport } from "../../../manager/persistence/replication/grpc/grpc-transport.ts";
+import { raftHandlers } from "../../../manager/persistence/replication/grpc/raft-handlers.ts";
+import { type Member } from "../../../manager/persistence/replication/membership.ts";
+import type { IncomingSnapshot, TransportReceiver } from "../../../manager/persistence/replication/transport.ts";
 import { type ClusterCa, makeClusterCa } from "../manager/cluster-ca.ts";
 import { spinUntil } from "../time/spin-until.ts";
 

@@ -7,10 +7,14 @@ import type { Disk } from "../../../proto/base/disk.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
-import type { Membership } from "../../../manager/replication/membership.ts";
-import { RaftStorage, type SnapshotMeta, type StorageWork } from "../../../manager/replication/storage/raft-storage.ts";
-import { splitWork } from "../../../manager/replication/storage/raft-storage-batch.ts";
-import { Wal } from "../../../manager/replication/storage/wal.ts";
+import type { Membership } from "../../../manager/persistence/replication/membership.ts";
+import {
+  RaftStorage,
+  type SnapshotMeta,
+  type StorageWork,
+} from "../../../manager/persistence/replication/storage/raft-storage.ts";
+import { splitWork } from "../../../manager/persistence/replication/storage/raft-storage-batch.ts";
+import { Wal } from "../../../manager/persistence/replication/storage/wal.ts";
 
 const { signal } = new AbortController();
 const SEGMENT_BYTES = 1_024;

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkStatus } from "../../../manager/dispatcher/status-reports.ts";
-import { commitEvents } from "../../../manager/events/commit-events.ts";
-import { visibleEvent } from "../../../manager/users/view/events.ts";
+import { checkStatus } from "../../../manager/mechanisms/dispatcher/status-reports.ts";
+import { commitEvents } from "../../../manager/features/events/commit-events.ts";
+import { visibleEvent } from "../../../manager/control/view/events.ts";
 import { TaskStatus } from "../../../proto/gen/objects.ts";
 import { ServiceSpec } from "../../../proto/gen/specs.ts";
 import { User } from "../../../proto/gen/users.ts";

@@ -3,9 +3,13 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
-import { decodeBackup } from "../../../manager/backup/format.ts";
-import { migrateState } from "../../../manager/migrations/run.ts";
-import { pathChanges, pathsToExamine, storePathChanges } from "../../../manager/volumes/host-paths/reports.ts";
+import { decodeBackup } from "../../../manager/features/state-backup/format.ts";
+import { migrateState } from "../../../manager/lifecycle/migrations/run.ts";
+import {
+  pathChanges,
+  pathsToExamine,
+  storePathChanges,
+} from "../../../manager/mechanisms/volumes/host-paths/reports.ts";
 import { HostStorage } from "../../../proto/gen/volumes.ts";
 import { isHostPath } from "../../../proto/model/volume/host-path.ts";
 import { backupOf } from "../../releases/fixture.ts";

@@ -2,13 +2,13 @@
 // time, and gets one certificate. An order that is never used does not count: its creation cannot be atomic.
 
 import { createPublicKey } from "node:crypto";
-import { type Root, createRoot } from "../../../../manager/ca/authority.ts";
-import { AcmeError, type AcmeOrder, type AcmeSession } from "../../../../manager/certificates/acme.ts";
+import { type Root, createRoot } from "../../../../manager/mechanisms/ca/authority.ts";
+import { AcmeError, type AcmeOrder, type AcmeSession } from "../../../../manager/features/certificates/acme.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
 import type { Random } from "../../../../proto/base/random.ts";
-import type { FakeDns } from "../../../unit/manager/certificates/fake-dns.ts";
-import { sign } from "../../../unit/manager/certificates/pem.ts";
+import type { FakeDns } from "../../../unit/manager/features/certificates/fake-dns.ts";
+import { sign } from "../../../unit/manager/features/certificates/pem.ts";
 import type { World } from "../feature.ts";
 import type { Router } from "./router.ts";
 

@@ -1,10 +1,10 @@
 // Turns autolock on and off, and rotates the unlock key. A manager that restarts waits for an operator, who has discarded
 // the keys before the one that the manager last confirmed. Its disk must open with a remaining key, and not without one.
 
-import { followUnlockKey } from "../../../../manager/autolock/follow.ts";
-import { theCluster } from "../../../../manager/store/lookups.ts";
-import { autolockOf, unlockKeyStatus } from "../../../../manager/control/unlock-key.ts";
-import type { ReadTx } from "../../../../manager/store/tx.ts";
+import { followUnlockKey } from "../../../../manager/features/autolock/follow.ts";
+import { theCluster } from "../../../../manager/persistence/store/lookups.ts";
+import { autolockOf, unlockKeyStatus } from "../../../../manager/lifecycle/cluster/unlock-key.ts";
+import type { ReadTx } from "../../../../manager/persistence/store/tx.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import { isEnvelope } from "../../../../proto/base/envelope.ts";
 import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";

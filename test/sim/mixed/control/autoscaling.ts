@@ -1,6 +1,6 @@
 // Autoscales the web service under a changing load, in some runs down to zero.
 
-import type { ReadTx } from "../../../../manager/store/tx.ts";
+import type { ReadTx } from "../../../../manager/persistence/store/tx.ts";
 import { AutoscalePolicy } from "../../../../proto/gen/route-specs.ts";
 import type { NormalizedService } from "../../../../proto/model/objects.ts";
 import { replicasOf } from "../../../../proto/model/service/mode.ts";

@@ -1,11 +1,11 @@
 // Rotates the root CA. At all times, every node must trust every other node's certificate, and the cluster must accept
 // every node's key. In the end, no manager's disk may hold an old root's key.
 
-import { purgeOldRoots } from "../../../../manager/autolock/purge-old-root.ts";
-import { createRoot } from "../../../../manager/ca/authority.ts";
-import { rootCaObject } from "../../../../manager/ca/tokens.ts";
-import { theCluster } from "../../../../manager/store/lookups.ts";
-import type { ReadTx } from "../../../../manager/store/tx.ts";
+import { purgeOldRoots } from "../../../../manager/features/autolock/purge-old-root.ts";
+import { createRoot } from "../../../../manager/mechanisms/ca/authority.ts";
+import { rootCaObject } from "../../../../manager/mechanisms/ca/tokens.ts";
+import { theCluster } from "../../../../manager/persistence/store/lookups.ts";
+import type { ReadTx } from "../../../../manager/persistence/store/tx.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { RootRotation_Phase as Phase } from "../../../../proto/gen/ca-rotation.ts";
 import { UpdateClusterRequest } from "../../../../proto/gen/control.ts";

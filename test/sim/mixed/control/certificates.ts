@@ -1,12 +1,12 @@
 // Orders the routes' certificates from a model ACME server. In the end, every router must have one for every host.
 
-import { theCluster } from "../../../../manager/store/lookups.ts";
-import type { ReadTx } from "../../../../manager/store/tx.ts";
+import { theCluster } from "../../../../manager/persistence/store/lookups.ts";
+import type { ReadTx } from "../../../../manager/persistence/store/tx.ts";
 import { AcmeConfig } from "../../../../proto/gen/route-specs.ts";
 import type { NormalizedCertificate } from "../../../../proto/model/routes/certificates.ts";
 import { routesOf } from "../../../../proto/model/routes/routes.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
-import type { FakeDns } from "../../../unit/manager/certificates/fake-dns.ts";
+import type { FakeDns } from "../../../unit/manager/features/certificates/fake-dns.ts";
 import type { Command, Feature, World } from "../feature.ts";
 import { AcmeServer } from "./acme-server.ts";
 import { DNS_JOB } from "./dns-job.ts";

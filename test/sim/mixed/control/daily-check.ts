@@ -1,6 +1,6 @@
 // Runs the daily cluster check, with days of a few seconds. Simulated agents serve no streams, so none may count as healthy.
 
-import { changeCheck, storedCheck } from "../../../../manager/readiness/stored.ts";
+import { changeCheck, storedCheck } from "../../../../manager/features/readiness/stored.ts";
 import type { Feature, World } from "../feature.ts";
 
 const LASTING = "no-heartbeat";

@@ -1,7 +1,7 @@
 // A deployer who shares the main stack, deploys a second one, and keeps asking for more replicas than their limit allows.
 // No combination of deploys, rollbacks, scaling and autoscaling may take them over it.
 
-import type { ReadTx } from "../../../../manager/store/tx.ts";
+import type { ReadTx } from "../../../../manager/persistence/store/tx.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";

@@ -1,11 +1,11 @@
 // The DNS job of the simulated cluster, and the name servers that its tasks change. In the end no TXT record is left.
 
-import { createService } from "../../../../manager/control/services/services.ts";
+import { createService } from "../../../../manager/lifecycle/services/services.ts";
 import { ReplicatedJob } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { specOf } from "../../../support/clusters/volume-cluster.ts";
-import type { FakeDns } from "../../../unit/manager/certificates/fake-dns.ts";
+import type { FakeDns } from "../../../unit/manager/features/certificates/fake-dns.ts";
 import type { Feature, World } from "../feature.ts";
 
 export const DNS_JOB = "dns";

@@ -1,6 +1,6 @@
 // The features of the mixed workload that concern routing, access and the managers themselves.
 
-import { FakeDns } from "../../../unit/manager/certificates/fake-dns.ts";
+import { FakeDns } from "../../../unit/manager/features/certificates/fake-dns.ts";
 import { WORKERS } from "../../initial-objects.ts";
 import type { Feature, World } from "../feature.ts";
 import { autolock } from "./autolock.ts";

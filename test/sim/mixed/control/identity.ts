@@ -2,9 +2,9 @@
 
 import { X509Certificate } from "node:crypto";
 import { requestFor } from "../../../../agent/identity/csr.ts";
-import { newKeyPem } from "../../../../manager/ca/route-authority.ts";
-import { theCluster } from "../../../../manager/store/lookups.ts";
-import type { ReadTx } from "../../../../manager/store/tx.ts";
+import { newKeyPem } from "../../../../manager/mechanisms/ca/route-authority.ts";
+import { theCluster } from "../../../../manager/persistence/store/lookups.ts";
+import type { ReadTx } from "../../../../manager/persistence/store/tx.ts";
 import { Semaphore } from "../../../../proto/base/semaphore.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import type { Random } from "../../../../proto/base/random.ts";

@@ -1,7 +1,7 @@
 // Calls the leader outside of a feature's turn.
 
 import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
-import type { LeaderServices } from "../../../../manager/leader/services.ts";
+import type { LeaderServices } from "../../../../manager/app/leader/services.ts";
 import type { WorkloadDeps } from "../../workload.ts";
 import type { Command, Leader } from "../feature.ts";
 

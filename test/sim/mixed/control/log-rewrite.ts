@@ -1,6 +1,6 @@
 // Connects the loops that rewrite a manager's log to a simulated daemon.
 
-import type { PurgeDeps } from "../../../../manager/autolock/purge-old-root.ts";
+import type { PurgeDeps } from "../../../../manager/features/autolock/purge-old-root.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import type { Daemon } from "../../machine.ts";
 import type { Identity } from "./identity.ts";

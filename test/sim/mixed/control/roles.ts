@@ -1,6 +1,6 @@
 // Promotes and demotes managers, in runs that have several. A node must leave the Raft group before it becomes a worker.
 
-import type { ReadTx } from "../../../../manager/store/tx.ts";
+import type { ReadTx } from "../../../../manager/persistence/store/tx.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import type { NormalizedNode } from "../../../../proto/model/objects.ts";
 import { pick } from "../../updates/specs.ts";

@@ -1,7 +1,7 @@
 // A model of a worker's router. It follows the network table, checks the targets in it, and reports its traffic.
 
 import { NetworkTableCopy } from "../../../../agent/network/table/table.ts";
-import type { ReadTx } from "../../../../manager/store/tx.ts";
+import type { ReadTx } from "../../../../manager/persistence/store/tx.ts";
 import type { EndpointEntry } from "../../../../proto/gen/networks.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { RouterReport, TrafficSample } from "../../../../proto/gen/routes.ts";

@@ -1,11 +1,11 @@
 // In some runs, loses every manager and restores the cluster's state from an earlier backup, while the workers keep
 // running. Tasks that the backup lacks must survive until the operator applies it.
 
-import { encodeBackup } from "../../../../manager/backup/format.ts";
-import { restoreGroup } from "../../../../manager/backup/restore.ts";
-import { nodeReported } from "../../../../manager/dispatcher/restore/report-writes.ts";
-import type { ReadTx } from "../../../../manager/store/tx.ts";
-import { endReport } from "../../../../manager/volumes/reports.ts";
+import { encodeBackup } from "../../../../manager/features/state-backup/format.ts";
+import { restoreGroup } from "../../../../manager/features/state-backup/restore.ts";
+import { nodeReported } from "../../../../manager/mechanisms/dispatcher/restore/report-writes.ts";
+import type { ReadTx } from "../../../../manager/persistence/store/tx.ts";
+import { endReport } from "../../../../manager/mechanisms/volumes/reports.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";

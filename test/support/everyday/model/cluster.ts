@@ -1,7 +1,7 @@
 // The leader's real passes and report handlers, with three modelled nodes that act and report after random delays.
 
-import { reportHostPaths } from "../../../../manager/dispatcher/host-path-reports.ts";
-import { reportVolumes } from "../../../../manager/dispatcher/volume-reports.ts";
+import { reportHostPaths } from "../../../../manager/mechanisms/dispatcher/host-path-reports.ts";
+import { reportVolumes } from "../../../../manager/mechanisms/dispatcher/volume-reports.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import type { Random } from "../../../../proto/base/random.ts";
 import { ContainerStatus, VolumeSupport } from "../../../../proto/gen/objects.ts";

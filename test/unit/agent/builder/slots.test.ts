@@ -5,7 +5,7 @@ import { setMaxListeners } from "node:events";
 import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 import { BuildQueue } from "../../../../agent/builder/share/queue.ts";
-import { BuildLeases } from "../../../../manager/users/images/build-leases.ts";
+import { BuildLeases } from "../../../../manager/lifecycle/users/images/build-leases.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { BuildSlotRequest_State as State } from "../../../../proto/gen/blobs.ts";
 

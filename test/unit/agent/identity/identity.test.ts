@@ -20,7 +20,7 @@ import { serverCredentials } from "../../../../proto/rpc/tls.ts";
 import { readPublicIdentity } from "../../../../agent/identity/files.ts";
 import { type Dial, type JoinOptions, joinCluster, renewingIssuer } from "../../../../agent/identity/join.ts";
 import { type Issuer, NodeIdentity, renewalAt } from "../../../../agent/identity/identity.ts";
-import { Authority } from "../../../../manager/ca/authority.ts";
+import { Authority } from "../../../../manager/mechanisms/ca/authority.ts";
 import { type CaServer, type ClusterCa, makeClusterCa, serveCa } from "../../../support/manager/cluster-ca.ts";
 import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 

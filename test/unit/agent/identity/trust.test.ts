@@ -9,8 +9,8 @@ import { type IdentityOptions, type Issuer, NodeIdentity } from "../../../../age
 import { certificateReporter, joinCluster, rejoinCluster, renewingIssuer } from "../../../../agent/identity/join.ts";
 import { readRejoinSecret, rejoinHash } from "../../../../agent/identity/rejoin-secret.ts";
 import { TrustFollower } from "../../../../agent/identity/trust.ts";
-import { Authority, type CertificateSubject } from "../../../../manager/ca/authority.ts";
-import { driveRotations, prepareRotation } from "../../../../manager/ca/rotation.ts";
+import { Authority, type CertificateSubject } from "../../../../manager/mechanisms/ca/authority.ts";
+import { driveRotations, prepareRotation } from "../../../../manager/mechanisms/ca/rotation.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";

@@ -15,7 +15,7 @@ import {
   isEmptyDirectory,
 } from "../../../../agent/volume/host-storage.ts";
 import { isHiddenFromHost } from "../../../../agent/volume/plugins/propagation.ts";
-import { isSameExport } from "../../../../manager/volumes/host-paths/exports.ts";
+import { isSameExport } from "../../../../manager/mechanisms/volumes/host-paths/exports.ts";
 import { type FileExport, HostStorage } from "../../../../proto/gen/volumes.ts";
 
 const { ABSENT, FILE_SERVER, LOCAL, SOCKET } = HostStorage;

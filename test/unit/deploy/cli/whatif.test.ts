@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nodeFailure } from "../../../../deploy/dashboard/server/views/nodes/whatif.ts";
-import { handleWhatIf } from "../../../../manager/readiness/whatif/handler.ts";
+import { handleWhatIf } from "../../../../manager/features/whatif/handler.ts";
 import { type CommandOutcome, runCommand } from "../../../support/cli/run-command.ts";
 import { VolumeCluster, local } from "../../../support/clusters/volume-cluster.ts";
 import { whatIfDeps } from "../../../support/clusters/whatif.ts";

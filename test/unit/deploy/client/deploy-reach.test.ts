@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
-import type { RouterStates } from "../../../../manager/routing/list.ts";
+import type { RouterStates } from "../../../../manager/mechanisms/routing/list.ts";
 import { Cluster } from "../../../../proto/gen/objects.ts";
 import { normalizeCluster } from "../../../../proto/model/objects.ts";
 import { hasEnded } from "../../../../proto/model/service/stack.ts";

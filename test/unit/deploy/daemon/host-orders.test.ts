@@ -10,7 +10,7 @@ import { Host, type HostOptions } from "../../../../deploy/daemon/maintenance/ho
 import type { InstallerStatus } from "../../../../deploy/daemon/maintenance/installer.ts";
 import { PackageStore } from "../../../../deploy/daemon/maintenance/packages.ts";
 import { hostSystemd } from "../../../../deploy/daemon/maintenance/systemd.ts";
-import { checkHostReport } from "../../../../manager/dispatcher/check-host.ts";
+import { checkHostReport } from "../../../../manager/mechanisms/dispatcher/check-host.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { Group } from "../../../../proto/base/task-group.ts";
 import type { ReportHostRequest } from "../../../../proto/gen/dispatcher.ts";

@@ -8,7 +8,7 @@ import type { ClusterStatus } from "../../../../deploy/dashboard/api/status.ts";
 import { Account } from "../../../../deploy/dashboard/server/account.ts";
 import { Budget } from "../../../../deploy/dashboard/server/cluster/budget.ts";
 import type { ViewContext } from "../../../../deploy/dashboard/server/handlers.ts";
-import { watch } from "../../../../manager/control/streams/watch.ts";
+import { watch } from "../../../../manager/features/streams/watch.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { because } from "../../../../proto/base/reason.ts";
 import type { WatchRequest } from "../../../../proto/gen/control.ts";

@@ -7,7 +7,7 @@ import { diff } from "../../../../deploy/dashboard/api/patch.ts";
 import { Replica } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
 import { nodeHealth } from "../../../../deploy/dashboard/server/views/nodes/health.ts";
 import { overviewOf } from "../../../../deploy/dashboard/server/views/overview.ts";
-import * as masks from "../../../../manager/users/view/tasks.ts";
+import * as masks from "../../../../manager/control/view/tasks.ts";
 import { ListNodesResponse, StoreChange } from "../../../../proto/gen/control.ts";
 import {
   ManagerStatus_Reachability,

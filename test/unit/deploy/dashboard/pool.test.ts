@@ -7,7 +7,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { decodeWatchMessage } from "../../../../deploy/dashboard/server/cluster/pool.ts";
 import { Replica } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
-import { task as masked } from "../../../../manager/users/view/tasks.ts";
+import { task as masked } from "../../../../manager/control/view/tasks.ts";
 import { StoreChange_Action as Action, WatchMessage } from "../../../../proto/gen/control.ts";
 import { Task } from "../../../../proto/gen/objects.ts";
 import { normalizeTask } from "../../../../proto/model/objects.ts";

@@ -8,8 +8,8 @@ import { VOLUME_VIEWS } from "../../../../deploy/dashboard/server/views/volumes.
 import { attentionOf } from "../../../../deploy/dashboard/server/views/overview/attention.ts";
 import { volumeActivity } from "../../../../deploy/dashboard/server/views/volumes/activity.ts";
 import { volumeRows } from "../../../../deploy/dashboard/server/views/volumes/rows.ts";
-import { volume } from "../../../../manager/users/view/objects.ts";
-import * as masks from "../../../../manager/users/view/volumes.ts";
+import { volume } from "../../../../manager/control/view/objects.ts";
+import * as masks from "../../../../manager/control/view/volumes.ts";
 import { StoreChange } from "../../../../proto/gen/control.ts";
 import { RestoreTest } from "../../../../proto/gen/restore-tests.ts";
 import { CopyWork, VolumeJob } from "../../../../proto/gen/volume-jobs.ts";

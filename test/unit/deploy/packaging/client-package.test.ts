@@ -16,7 +16,7 @@ import { ControlService } from "../../../../proto/gen/control.ts";
 import { LocalService, ResolveImageResponse, VersionResponse } from "../../../../proto/gen/local.ts";
 import type { Handlers } from "../../../../proto/rpc/methods.ts";
 import { RpcServer, localCaller, sameAccess } from "../../../../proto/rpc/server.ts";
-import { ACCESS } from "../../../../manager/rpc/access.ts";
+import { ACCESS } from "../../../../manager/app/rpc/access.ts";
 import { set } from "../../../support/clusters/network-control.ts";
 import { DASHBOARD_PACKAGES, checkServesPage } from "../../../support/servers/packaged-dashboard.ts";
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { spanOf } from "../../../../manager/addresses/span.ts";
+import { spanOf } from "../../../../manager/mechanisms/addresses/span.ts";
 import { ClusterSpec, type AddressPool } from "../../../../proto/gen/specs.ts";
 import { ManagerGroup } from "../../../support/manager/manager-group.ts";
 import { LOCAL, refusal, set, spec } from "../../../support/clusters/network-control.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RouteList } from "../../../../proto/gen/route-specs.ts";
-import { warningsOf } from "../../../../manager/control/services/prepare.ts";
+import { warningsOf } from "../../../../manager/lifecycle/services/prepare.ts";
 import { addCluster, memoryStore, webSpec } from "../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { watch } from "../../../../manager/control/streams/watch.ts";
+import { watch } from "../../../../manager/features/streams/watch.ts";
 import { StoreChange_Action } from "../../../../proto/gen/control.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import { addTask, memoryStore } from "../../../support/manager/cluster-state.ts";

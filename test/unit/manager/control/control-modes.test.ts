@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { serviceWithCounts } from "../../../../manager/control/services/counts.ts";
-import { validateServiceSpec } from "../../../../manager/control/validate/service.ts";
+import { serviceWithCounts } from "../../../../manager/lifecycle/services/counts.ts";
+import { validateServiceSpec } from "../../../../manager/mechanisms/validation/service.ts";
 import {
   ContainerSpec,
   CronSchedule,

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { allocateSubnets, poolsOf } from "../../../../manager/addresses/subnets.ts";
-import { validateClusterSpec } from "../../../../manager/control/validate/node.ts";
-import { validateNetworkSpec } from "../../../../manager/control/validate/network.ts";
+import { allocateSubnets, poolsOf } from "../../../../manager/mechanisms/addresses/subnets.ts";
+import { validateClusterSpec } from "../../../../manager/mechanisms/validation/node.ts";
+import { validateNetworkSpec } from "../../../../manager/mechanisms/validation/network.ts";
 import { ClusterSpec, NetworkSpec } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";

@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TaskStreams } from "../../../../manager/control/nodes/query-nodes.ts";
+import type { TaskStreams } from "../../../../manager/mechanisms/calls/query-nodes.ts";
 import { createControl } from "../../../../manager/control/create-control.ts";
-import type { ClusterControl } from "../../../../manager/control/cluster-control.ts";
-import type { Store } from "../../../../manager/store/store.ts";
+import type { ClusterControl } from "../../../../manager/mechanisms/calls/cluster-control.ts";
+import type { Store } from "../../../../manager/persistence/store/store.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { abortable } from "../../../../proto/base/abort.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ClusterControl } from "../../../../manager/control/cluster-control.ts";
+import type { ClusterControl } from "../../../../manager/mechanisms/calls/cluster-control.ts";
 import { createControl } from "../../../../manager/control/create-control.ts";
-import type { Store } from "../../../../manager/store/store.ts";
+import type { Store } from "../../../../manager/persistence/store/store.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { SteerUpdateRequest_Action, UpdateServiceRequest } from "../../../../proto/gen/control.ts";

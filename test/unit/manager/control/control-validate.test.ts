@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../../support/fast-check.ts";
-import { validateClusterSpec, validateNodeSpec } from "../../../../manager/control/validate/node.ts";
-import { SPEC_BYTES_MAX, validateServiceSpec } from "../../../../manager/control/validate/service.ts";
+import { validateClusterSpec, validateNodeSpec } from "../../../../manager/mechanisms/validation/node.ts";
+import { SPEC_BYTES_MAX, validateServiceSpec } from "../../../../manager/mechanisms/validation/service.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import {
   ClusterSpec,

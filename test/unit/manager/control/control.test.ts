@@ -3,10 +3,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ClusterControl } from "../../../../manager/control/cluster-control.ts";
+import type { ClusterControl } from "../../../../manager/mechanisms/calls/cluster-control.ts";
 import { createControl } from "../../../../manager/control/create-control.ts";
-import type { MemberInfo } from "../../../../manager/control/nodes/members.ts";
-import type { Store } from "../../../../manager/store/store.ts";
+import type { MemberInfo } from "../../../../manager/lifecycle/nodes/members.ts";
+import type { Store } from "../../../../manager/persistence/store/store.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { StoreChange_Action, type WatchMessage } from "../../../../proto/gen/control.ts";

@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { findingsOf } from "../../../../manager/control/doctor/findings.ts";
-import { type MeasuredNode, pathsOf, planPaths } from "../../../../manager/control/doctor/measurements.ts";
-import { NetworkDoctor } from "../../../../manager/control/doctor/doctor.ts";
-import type { TaskStreams } from "../../../../manager/control/nodes/query-nodes.ts";
+import { findingsOf } from "../../../../manager/features/network-doctor/findings.ts";
+import { type MeasuredNode, pathsOf, planPaths } from "../../../../manager/features/network-doctor/measurements.ts";
+import { NetworkDoctor } from "../../../../manager/features/network-doctor/doctor.ts";
+import type { TaskStreams } from "../../../../manager/mechanisms/calls/query-nodes.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { DoctorFinding_Severity, type NetworkDoctorResponse } from "../../../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";

@@ -6,10 +6,10 @@ import { Node } from "../../../../proto/gen/objects.ts";
 import { NodeRole, ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { FeatureFinder } from "../../../../proto/model/feature-finder.ts";
 import { type NormalizedNode, normalizeNode } from "../../../../proto/model/objects.ts";
-import { mixedVersionWarnings } from "../../../../manager/control/nodes/mixed-versions.ts";
-import { checkLeaderSupports } from "../../../../manager/rpc/older-leader.ts";
-import { formatLevelFilter } from "../../../../manager/placement/filters.ts";
-import { NodeLoad } from "../../../../manager/placement/node-load.ts";
+import { mixedVersionWarnings } from "../../../../manager/lifecycle/nodes/mixed-versions.ts";
+import { checkLeaderSupports } from "../../../../manager/app/rpc/older-leader.ts";
+import { formatLevelFilter } from "../../../../manager/mechanisms/placement/filters.ts";
+import { NodeLoad } from "../../../../manager/mechanisms/placement/node-load.ts";
 
 function node(hostname: string, engineVersion: string, role: NodeRole = NodeRole.MANAGER): NormalizedNode {
   return normalizeNode(Node.create({ id: hostname, role, description: { hostname, engineVersion } }));

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { imageNeeds } from "../../../../manager/store/image-needs.ts";
-import { validateServiceSpec } from "../../../../manager/control/validate/service.ts";
+import { imageNeeds } from "../../../../manager/persistence/store/image-needs.ts";
+import { validateServiceSpec } from "../../../../manager/mechanisms/validation/service.ts";
 import { CreateServiceRequest, UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { Mount, Mount_Type, ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";

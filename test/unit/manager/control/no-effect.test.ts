@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Fields } from "../../../../deploy/docker/json/fields.ts";
 import { readServiceSpec } from "../../../../deploy/docker/json/swarm/read-service.ts";
-import { resolveReferences } from "../../../../manager/control/services/references.ts";
+import { resolveReferences } from "../../../../manager/lifecycle/services/references.ts";
 import { IpamConfig } from "../../../../proto/gen/specs.ts";
 import { ACCEPTED_SERVICES, serviceBody } from "../../../support/fixtures/accepted-services.ts";
 import { LOCAL, make, refusal, set, spec } from "../../../support/clusters/network-control.ts";

@@ -2,11 +2,11 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { runService, watchRun } from "../../../../manager/control/one-off/handlers.ts";
-import { RunLeases } from "../../../../manager/control/one-off/leases.ts";
-import { dataChanges } from "../../../../manager/control/services/data-changes.ts";
-import { useVolume } from "../../../../manager/control/volumes/use.ts";
-import { isAwaitedWriter } from "../../../../manager/volumes/writers.ts";
+import { runService, watchRun } from "../../../../manager/features/one-off/handlers.ts";
+import { RunLeases } from "../../../../manager/features/one-off/leases.ts";
+import { dataChanges } from "../../../../manager/lifecycle/services/data-changes.ts";
+import { useVolume } from "../../../../manager/lifecycle/volumes/use.ts";
+import { isAwaitedWriter } from "../../../../manager/mechanisms/volumes/writers.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";
 import { RunServiceRequest } from "../../../../proto/gen/one-off.ts";
@@ -21,7 +21,7 @@ import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 import { NFS, VolumeCluster, local, specOf } from "../../../support/clusters/volume-cluster.ts";
 import { shop } from "../../../support/fixtures/shop.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
-import { Bench, HOST_BIND, SHOP, assertDenied, replicas, service } from "../users/deployer/support/bench.ts";
+import { Bench, HOST_BIND, SHOP, assertDenied, replicas, service } from "./users/deployer/support/bench.ts";
 
 async function run(cluster: StackCluster, more: Partial<RunServiceRequest> = {}, as = cluster.control) {
   const { fake } = cluster;

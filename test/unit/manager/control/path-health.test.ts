@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkedPeers } from "../../../../agent/network/path/tunnel-watch.ts";
-import { pathHealth } from "../../../../manager/control/nodes/path-health.ts";
-import { PathReports } from "../../../../manager/dispatcher/network/path-reports.ts";
-import { Session } from "../../../../manager/dispatcher/session.ts";
+import { pathHealth } from "../../../../manager/lifecycle/nodes/path-health.ts";
+import { PathReports } from "../../../../manager/mechanisms/dispatcher/network/path-reports.ts";
+import { Session } from "../../../../manager/mechanisms/dispatcher/session.ts";
 import { NodeEntry } from "../../../../proto/gen/networks.ts";
 import { Node, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { normalizeNode } from "../../../../proto/model/objects.ts";

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TaskStreams } from "../../../../manager/control/nodes/query-nodes.ts";
-import { logs } from "../../../../manager/control/streams/logs.ts";
+import type { TaskStreams } from "../../../../manager/mechanisms/calls/query-nodes.ts";
+import { logs } from "../../../../manager/features/streams/logs.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { LogsRequest } from "../../../../proto/gen/control.ts";
 import type { LogLine } from "../../../../proto/gen/streams.ts";

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { setRedis } from "../../../../manager/control/redis-setting.ts";
-import { CredentialSet } from "../../../../manager/dispatcher/credential-set.ts";
-import { monitoringRisks } from "../../../../manager/readiness/protection.ts";
+import { setRedis } from "../../../../manager/lifecycle/cluster/redis-setting.ts";
+import { CredentialSet } from "../../../../manager/mechanisms/dispatcher/credential-set.ts";
+import { monitoringRisks } from "../../../../manager/features/readiness/protection.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { Cluster, Node } from "../../../../proto/gen/objects.ts";
 import { RedisSetting, type SetRedisRequest } from "../../../../proto/gen/redis.ts";

@@ -2,11 +2,11 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { getFile, listFiles } from "../../../../manager/control/secrets/read.ts";
-import { createFile, removeFile, setFile, updateFile } from "../../../../manager/control/secrets/write.ts";
-import { type ServiceDeps, createService, findService } from "../../../../manager/control/services/services.ts";
-import { updateService } from "../../../../manager/control/services/update-service.ts";
-import { taskFiles } from "../../../../manager/dispatcher/task-files.ts";
+import { getFile, listFiles } from "../../../../manager/lifecycle/secrets/read.ts";
+import { createFile, removeFile, setFile, updateFile } from "../../../../manager/lifecycle/secrets/write.ts";
+import { type ServiceDeps, createService, findService } from "../../../../manager/lifecycle/services/services.ts";
+import { updateService } from "../../../../manager/lifecycle/services/update-service.ts";
+import { taskFiles } from "../../../../manager/mechanisms/dispatcher/task-files.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";

@@ -3,14 +3,14 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ClusterControl } from "../../../../manager/control/cluster-control.ts";
-import { getQuotaUse } from "../../../../manager/users/deployer/quotas/use.ts";
-import { checkHandlers } from "../../../../manager/alerts/handlers.ts";
-import { handleWhatIf } from "../../../../manager/readiness/whatif/handler.ts";
+import type { ClusterControl } from "../../../../manager/mechanisms/calls/cluster-control.ts";
+import { getQuotaUse } from "../../../../manager/control/deployer/quotas/use.ts";
+import { checkHandlers } from "../../../../manager/features/alerts/handlers.ts";
+import { handleWhatIf } from "../../../../manager/features/whatif/handler.ts";
 import { whatIfDeps } from "../../../support/clusters/whatif.ts";
 import { createControl } from "../../../../manager/control/create-control.ts";
-import { KINDS, KIND_NAMES, type Kind } from "../../../../manager/store/kinds.ts";
-import type { Writes } from "../../../../manager/store/tx.ts";
+import { KINDS, KIND_NAMES, type Kind } from "../../../../manager/persistence/store/kinds.ts";
+import type { Writes } from "../../../../manager/persistence/store/tx.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { SteerUpdateRequest_Action } from "../../../../proto/gen/control.ts";
 import { Issuer_Kind } from "../../../../proto/gen/certificates.ts";
@@ -24,7 +24,7 @@ import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { newUserKey } from "../../../support/manager/users.ts";
 import { SetSsoRequest, SignInRequest } from "../../../../proto/gen/sso.ts";
 import { RunServiceRequest } from "../../../../proto/gen/one-off.ts";
-import { openWorld } from "../readiness/world.ts";
+import { openWorld } from "../features/readiness/world.ts";
 
 const OPERATOR: Caller = { kind: "local" };
 const WORKER: Caller = { kind: "node", nodeId: "n1", role: "worker", clusterId: "c1", addr: "10.0.0.2:1" };

@@ -3,8 +3,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TaskStreams } from "../../../../manager/control/nodes/query-nodes.ts";
-import { sendImage } from "../../../../manager/control/images/send-image.ts";
+import type { TaskStreams } from "../../../../manager/mechanisms/calls/query-nodes.ts";
+import { sendImage } from "../../../../manager/features/image-transfers/send-image.ts";
 import type { SendImageMessage } from "../../../../proto/gen/control.ts";
 import { NodeStatus, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";

@@ -3,11 +3,11 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CredentialSet } from "../../../../manager/dispatcher/credential-set.ts";
-import { commitEvents } from "../../../../manager/events/commit-events.ts";
-import { diffSubject } from "../../../../manager/history/query/diff-fields.ts";
-import { migrateState } from "../../../../manager/migrations/run.ts";
-import { SHARED_CREDENTIALS } from "../../../../manager/migrations/shared-credentials.ts";
+import { CredentialSet } from "../../../../manager/mechanisms/dispatcher/credential-set.ts";
+import { commitEvents } from "../../../../manager/features/events/commit-events.ts";
+import { diffSubject } from "../../../../manager/control/history/diff-fields.ts";
+import { migrateState } from "../../../../manager/lifecycle/migrations/run.ts";
+import { SHARED_CREDENTIALS } from "../../../../manager/lifecycle/migrations/shared-credentials.ts";
 import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { Cluster } from "../../../../proto/gen/objects.ts";
 import { RegistryLogin, UpdateConfig, UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { stats } from "../../../../manager/control/stats/stats.ts";
+import { stats } from "../../../../manager/features/stats/stats.ts";
 import { Figures, StatsRequest } from "../../../../proto/gen/figures.ts";
 import { addNode, memoryStore } from "../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";

@@ -3,9 +3,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkSidecars } from "../../../../manager/control/services/sidecars.ts";
-import { withSpec } from "../../../../manager/control/services/update-service.ts";
-import { validateServiceSpec } from "../../../../manager/control/validate/service.ts";
+import { checkSidecars } from "../../../../manager/lifecycle/services/sidecars.ts";
+import { withSpec } from "../../../../manager/lifecycle/services/update-service.ts";
+import { validateServiceSpec } from "../../../../manager/mechanisms/validation/service.ts";
 import { Service } from "../../../../proto/gen/objects.ts";
 import { normalizeService } from "../../../../proto/model/objects.ts";
 import { FIRST_VERSION, specChanges } from "../../../network/support/spec-changes.ts";

@@ -2,15 +2,15 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TaskStreams } from "../../../../manager/control/nodes/query-nodes.ts";
-import { findNode, removeNode } from "../../../../manager/control/nodes/nodes.ts";
-import { findService } from "../../../../manager/control/services/services.ts";
-import { forgetVolume } from "../../../../manager/control/volumes/forget.ts";
-import { listClusterVolumes } from "../../../../manager/control/volumes/list.ts";
-import { useVolume } from "../../../../manager/control/volumes/use.ts";
-import type { Store } from "../../../../manager/store/store.ts";
-import { requirementsOf } from "../../../../manager/volumes/requirements.ts";
-import { nextTaskOf } from "../../../../manager/volumes/uses.ts";
+import type { TaskStreams } from "../../../../manager/mechanisms/calls/query-nodes.ts";
+import { findNode, removeNode } from "../../../../manager/lifecycle/nodes/nodes.ts";
+import { findService } from "../../../../manager/lifecycle/services/services.ts";
+import { forgetVolume } from "../../../../manager/lifecycle/volumes/forget.ts";
+import { listClusterVolumes } from "../../../../manager/lifecycle/volumes/list.ts";
+import { useVolume } from "../../../../manager/lifecycle/volumes/use.ts";
+import type { Store } from "../../../../manager/persistence/store/store.ts";
+import { requirementsOf } from "../../../../manager/mechanisms/volumes/requirements.ts";
+import { nextTaskOf } from "../../../../manager/mechanisms/volumes/uses.ts";
 import type { Filter } from "../../../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { ForgetVolumeRequest, UseVolumeRequest, type VolumeHomeResponse } from "../../../../proto/gen/volumes.ts";

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { planService } from "../../../../manager/control/plan/plan.ts";
-import { why } from "../../../../manager/control/why/why.ts";
-import { simulateService } from "../../../../manager/leader/dry-run.ts";
+import { planService } from "../../../../manager/features/simulation/plan.ts";
+import { why } from "../../../../manager/features/why/why.ts";
+import { simulateService } from "../../../../manager/features/simulation/dry-run.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";

@@ -11,7 +11,7 @@ import { HttpTransport } from "../../../../deploy/client/transport/http.ts";
 import { unreachable } from "../../../../deploy/client/transport/remote/link.ts";
 import { errorResponse } from "../../../../deploy/daemon/http/server/response.ts";
 import { problemOf } from "../../../../deploy/dashboard/server/cluster/problem.ts";
-import { leaderLostError, noLeaderError } from "../../../../manager/rpc/no-leader.ts";
+import { leaderLostError, noLeaderError } from "../../../../manager/persistence/replication/no-leader.ts";
 import { SwarmError, errorData, fromErrorData, preconditionError, rewrap } from "../../../../proto/base/errors.ts";
 import { because } from "../../../../proto/base/reason.ts";
 import { REASON_HEADER, reasonHeader, receivedReason } from "../../../../proto/rpc/reason-header.ts";

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { type Target, openClient } from "../../../../../deploy/client/open.ts";
-import { UserAuthority } from "../../../../../manager/ca/user-authority.ts";
+import { UserAuthority } from "../../../../../manager/mechanisms/ca/user-authority.ts";
 import { systemClock } from "../../../../../proto/base/clock.ts";
 import { silentLogger } from "../../../../../proto/base/log.ts";
 import { systemRandom } from "../../../../../proto/base/random.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PortWait } from "../../../../../deploy/client/operations/service/progress/port-wait.ts";
-import { taskError } from "../../../../../manager/users/view/text.ts";
+import { taskError } from "../../../../../manager/control/view/text.ts";
 import { ContainerStatus, Service } from "../../../../../proto/gen/objects.ts";
 import { type ClosedPorts_Listener, RouteTarget } from "../../../../../proto/gen/route-specs.ts";
 import { type NormalizedTask, normalizeService } from "../../../../../proto/model/objects.ts";

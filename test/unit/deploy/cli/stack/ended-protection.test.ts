@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { syncStates } from "../../../../../manager/volumes/backups/states.ts";
+import { syncStates } from "../../../../../manager/mechanisms/volumes/backups/states.ts";
 import { VolumeSupport } from "../../../../../proto/gen/objects.ts";
 import { BackupSchedule } from "../../../../../proto/gen/backup-specs.ts";
 import { BackupDestination } from "../../../../../proto/gen/backups.ts";

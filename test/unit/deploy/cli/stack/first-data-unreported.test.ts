@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { reportVolumes } from "../../../../../manager/dispatcher/volume-reports.ts";
+import { reportVolumes } from "../../../../../manager/mechanisms/dispatcher/volume-reports.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
 import { ContainerStatus } from "../../../../../proto/gen/objects.ts";
 import { VolumeJobStatus_State as JobState } from "../../../../../proto/gen/volume-jobs.ts";

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { workloadEffects } from "../../../../../manager/maintenance/reboot/workloads.ts";
-import { whyImmovable } from "../../../../../manager/rebalance/plan.ts";
+import { workloadEffects } from "../../../../../manager/features/maintenance/reboot/workloads.ts";
+import { whyImmovable } from "../../../../../manager/mechanisms/orchestrator/rebalance-plan.ts";
 import { withMounts } from "../../../../../proto/model/image/mounted-images.ts";
 import { ContainerStatus } from "../../../../../proto/gen/objects.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";

@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
-import { admitImages } from "../../../../../manager/users/images/control.ts";
+import { admitImages } from "../../../../../manager/control/deployer/images.ts";
 import { systemClock } from "../../../../../proto/base/clock.ts";
 import { PLANNED_DIGEST } from "../../../../../proto/model/image/project-files.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../../../proto/rpc/stack-messages.ts";
 import { LOCAL, clientOf } from "../../../../support/clusters/network-control.ts";
-import { Bench, assertDenied, service } from "../../../manager/users/deployer/support/bench.ts";
+import { Bench, assertDenied, service } from "../../../manager/control/users/deployer/support/bench.ts";
 import { shop, web } from "../../docker/compose/support/project.ts";
 import { BoundProject } from "./support/bound-project.ts";
 

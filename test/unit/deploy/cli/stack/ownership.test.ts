@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { accessesOf } from "../../../../../manager/control/ownership/neighbors.ts";
+import { accessesOf } from "../../../../../manager/lifecycle/services/ownership/neighbors.ts";
 import { StackService, StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { STACK_LABEL, hasEnded } from "../../../../../proto/model/service/stack.ts";
 import type { CommandOutcome } from "../../../../support/cli/run-command.ts";

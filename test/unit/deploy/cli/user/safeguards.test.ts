@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { UserAuthority } from "../../../../../manager/ca/user-authority.ts";
+import { UserAuthority } from "../../../../../manager/mechanisms/ca/user-authority.ts";
 import { createControl } from "../../../../../manager/control/create-control.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
 import { NodeDescription } from "../../../../../proto/gen/objects.ts";

@@ -11,10 +11,10 @@ import { loginContext } from "../../../../../deploy/client/operations/user/login
 import { AuditLog } from "../../../../../deploy/daemon/access/audit/log.ts";
 import { SignIns } from "../../../../../deploy/daemon/access/sign-ins.ts";
 import { byAuthor } from "../../../../../deploy/daemon/http/events/filters.ts";
-import { UserAuthority } from "../../../../../manager/ca/user-authority.ts";
+import { UserAuthority } from "../../../../../manager/mechanisms/ca/user-authority.ts";
 import { createControl } from "../../../../../manager/control/create-control.ts";
-import type { CheckDeps } from "../../../../../manager/readiness/check.ts";
-import { readinessHandlers } from "../../../../../manager/readiness/handlers.ts";
+import type { CheckDeps } from "../../../../../manager/features/readiness/check.ts";
+import { readinessHandlers } from "../../../../../manager/features/readiness/handlers.ts";
 import { silentLogger } from "../../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
 import { ReadAuditRequest } from "../../../../../proto/gen/audit.ts";

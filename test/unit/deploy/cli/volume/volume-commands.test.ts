@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createControl } from "../../../../../manager/control/create-control.ts";
-import { commitEvents } from "../../../../../manager/events/commit-events.ts";
-import { simulateService, simulateDrain } from "../../../../../manager/leader/dry-run.ts";
+import { commitEvents } from "../../../../../manager/features/events/commit-events.ts";
+import { simulateService, simulateDrain } from "../../../../../manager/features/simulation/dry-run.ts";
 import { systemClock } from "../../../../../proto/base/clock.ts";
 import { silentLogger } from "../../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";

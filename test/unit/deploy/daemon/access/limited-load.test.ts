@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { test } from "node:test";
 import type { GateDeps } from "../../../../../deploy/daemon/access/deps.ts";
 import { Gate } from "../../../../../deploy/daemon/access/gate.ts";
-import { UserDirectory } from "../../../../../manager/users/directory.ts";
+import { UserDirectory } from "../../../../../manager/lifecycle/users/directory.ts";
 import { ControlService } from "../../../../../proto/gen/control.ts";
 import { StreamFrame } from "../../../../../proto/gen/streams.ts";
 import type { CallContext } from "../../../../../proto/rpc/caller.ts";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LOCAL_PERMISSIONS } from "../../../../../deploy/daemon/access/local-permissions.ts";
 import { ROUTE_PERMISSIONS } from "../../../../../deploy/daemon/access/route-permissions.ts";
-import { KINDS } from "../../../../../manager/store/kinds.ts";
+import { KINDS } from "../../../../../manager/persistence/store/kinds.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
 import { isSwarmError } from "../../../../../proto/base/errors.ts";
 import { ControlService, StoreChange_Action, type WatchMessage } from "../../../../../proto/gen/control.ts";

@@ -9,10 +9,10 @@ import { PENDING_MAX, SingleSignOn } from "../../../../../deploy/daemon/dashboar
 import { Tickets } from "../../../../../deploy/daemon/dashboard/tickets.ts";
 import { httpsRequester } from "../../../../../deploy/daemon/outbound/https-request.ts";
 import type { SsoAnswers, SsoRequest } from "../../../../../deploy/dashboard/api/sso.ts";
-import type { CredentialDeps } from "../../../../../manager/control/users/credentials.ts";
-import { signIn, signOut } from "../../../../../manager/control/users/sign-ins.ts";
-import { setSso } from "../../../../../manager/control/users/sso.ts";
-import { UserDirectory } from "../../../../../manager/users/directory.ts";
+import type { CredentialDeps } from "../../../../../manager/lifecycle/users/credentials.ts";
+import { signIn, signOut } from "../../../../../manager/lifecycle/users/sign-ins.ts";
+import { setSso } from "../../../../../manager/lifecycle/users/sso.ts";
+import { UserDirectory } from "../../../../../manager/lifecycle/users/directory.ts";
 import { silentLogger } from "../../../../../proto/base/log.ts";
 import { systemRandom as random } from "../../../../../proto/base/random.ts";
 import { Meta } from "../../../../../proto/gen/objects.ts";

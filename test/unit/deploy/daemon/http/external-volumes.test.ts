@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { JsonObject } from "../../../../../deploy/docker/json/value.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
-import { copyOn } from "../../../../../manager/volumes/copies.ts";
+import { copyOn } from "../../../../../manager/mechanisms/volumes/copies.ts";
 import { type Requests, ServiceCluster } from "../../../../parity/support/service-front-ends.ts";
 
 const IN_STACK = { [STACK_LABEL]: "shop" };

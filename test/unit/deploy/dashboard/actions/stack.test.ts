@@ -7,8 +7,8 @@ import type { Action, ActionItem } from "../../../../../deploy/dashboard/api/act
 import type { DeployAction } from "../../../../../deploy/dashboard/api/stack-files.ts";
 import type { StreamContext } from "../../../../../deploy/dashboard/server/handlers.ts";
 import { STACK_FILE_STREAMS } from "../../../../../deploy/dashboard/server/views/stack-files.ts";
-import { checkLossesConfirmed } from "../../../../../manager/control/confirm-losses.ts";
-import { checkConfirmed } from "../../../../../manager/control/services/data-changes.ts";
+import { checkLossesConfirmed } from "../../../../../manager/lifecycle/services/confirm-losses.ts";
+import { checkConfirmed } from "../../../../../manager/lifecycle/services/data-changes.ts";
 import { preconditionError } from "../../../../../proto/base/errors.ts";
 import { PlanServiceResponse, type UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
 import { StoredSource } from "../../../../../proto/gen/stack-versions.ts";

@@ -8,7 +8,7 @@ import type { Action } from "../../../../../deploy/dashboard/api/actions.ts";
 import type { UserSettings } from "../../../../../deploy/dashboard/api/users.ts";
 import { serveAction } from "../../../../../deploy/dashboard/server/actions/serve.ts";
 import { settingsOf } from "../../../../../deploy/dashboard/server/views/users/settings.ts";
-import { UserAuthority } from "../../../../../manager/ca/user-authority.ts";
+import { UserAuthority } from "../../../../../manager/mechanisms/ca/user-authority.ts";
 import { createControl } from "../../../../../manager/control/create-control.ts";
 import { unavailable } from "../../../../../proto/base/errors.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";

@@ -7,7 +7,7 @@ import type { DaemonClient } from "../../../../../deploy/client/client.ts";
 import type { ActionItem, Plan } from "../../../../../deploy/dashboard/api/actions.ts";
 import type { VolumeAction } from "../../../../../deploy/dashboard/api/volumes.ts";
 import { serveAction } from "../../../../../deploy/dashboard/server/actions/serve.ts";
-import { withNewOrigin } from "../../../../../manager/volumes/origin.ts";
+import { withNewOrigin } from "../../../../../manager/mechanisms/volumes/origin.ts";
 import { preconditionError } from "../../../../../proto/base/errors.ts";
 import { VolumeRestore_Phase as Phase } from "../../../../../proto/gen/backups.ts";
 import { VolumeJobStatus_State } from "../../../../../proto/gen/volume-jobs.ts";

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { theCluster } from "../../../../../manager/store/lookups.ts";
-import { resourcesOf } from "../../../../../manager/routing/resources.ts";
+import { theCluster } from "../../../../../manager/persistence/store/lookups.ts";
+import { resourcesOf } from "../../../../../manager/mechanisms/routing/resources.ts";
 import { UpdateClusterRequest } from "../../../../../proto/gen/control.ts";
 import { FileKind } from "../../../../../proto/gen/files.ts";
 import { type RouteList, RouterConfig } from "../../../../../proto/gen/route-specs.ts";

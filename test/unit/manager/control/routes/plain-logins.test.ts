@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { theCluster } from "../../../../../manager/store/lookups.ts";
-import { RoutingCatalog } from "../../../../../manager/dispatcher/network/routing-catalog.ts";
-import { PLAIN_LOGINS } from "../../../../../manager/migrations/plain-logins.ts";
-import { migrateState } from "../../../../../manager/migrations/run.ts";
+import { theCluster } from "../../../../../manager/persistence/store/lookups.ts";
+import { RoutingCatalog } from "../../../../../manager/mechanisms/dispatcher/network/routing-catalog.ts";
+import { PLAIN_LOGINS } from "../../../../../manager/lifecycle/migrations/plain-logins.ts";
+import { migrateState } from "../../../../../manager/lifecycle/migrations/run.ts";
 import { AcmeConfig, RouteConfig_Http } from "../../../../../proto/gen/route-specs.ts";
 import { Deployment_State as State, type StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { RouteCluster } from "../../../../support/clusters/route-cluster.ts";

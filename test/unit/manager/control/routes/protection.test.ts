@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { routeWrites } from "../../../../../manager/dispatcher/restore/route-writes.ts";
-import { accessRisks } from "../../../../../manager/readiness/protection.ts";
-import { resourceProblem, resourcesOf } from "../../../../../manager/routing/resources.ts";
+import { routeWrites } from "../../../../../manager/mechanisms/dispatcher/restore/route-writes.ts";
+import { accessRisks } from "../../../../../manager/features/readiness/protection.ts";
+import { resourceProblem, resourcesOf } from "../../../../../manager/mechanisms/routing/resources.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
 import { UpdateClusterRequest, UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
 import { ProtectionInUse } from "../../../../../proto/gen/dispatcher.ts";

@@ -1,0 +1,86 @@
+// Enforces a deployer's limit on the total size of their volumes. A request that adds nothing always passes.
+
+import { equalValues } from "../../../../proto/base/equal.ts";
+import { printBytes } from "../../../../proto/base/units.ts";
+import { type Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
+import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
+import { isWithin, templateFieldsOf } from "../../../../proto/model/task/template.ts";
+import { isGranted } from "../../../../proto/model/users/grants.ts";
+import { CAPACITY_BYTES_MIN, sizeOption, sizedOptionsOf } from "../../../../proto/model/volume/sized.ts";
+import { isPerNode, isPerSlot } from "../../../../proto/model/volume/storage.ts";
+import { earlierVolumeMounts } from "../../../lifecycle/services/mounts.ts";
+import type { NewRestore } from "../../../mechanisms/volumes/backups/begin-restore.ts";
+import type { Review } from "../review.ts";
+import type { SpecChange } from "../service-change.ts";
+import { currentSpecs, requestedSpecs } from "./specs.ts";
+import { type Demand, demandsOf, ownCopies, volumeBytes } from "./volume-usage.ts";
+
+export function checkVolumeQuota(review: Review, changes: readonly SpecChange[]): void {
+  if (review.user.spec.limits.volumeBytes === undefined || changes.length === 0) return;
+  const plain = plainVolumes(review);
+  for (const { after, before } of changes) {
+    if (after === undefined) continue;
+    for (const mount of after.task.container.mounts) {
+      const { source, type, volumeOptions } = mount;
+      if (type !== Mount_Type.VOLUME || source === "") continue;
+      if (earlierVolumeMounts(mount, before).some((had) => equalValues(had.volumeOptions, volumeOptions))) continue;
+      const mayBePlain = plain.has(source) || isGranted(review.user, { kind: "volume", value: source });
+      const problem = whyUncountable(after, mount, mayBePlain);
+      if (problem !== undefined)
+        review.about(`service ${after.name}`, () =>
+          review.reject(`the user's volume size is limited, so volume ${source} ${problem}`),
+        );
+    }
+  }
+  checkTotal(
+    review,
+    requestedSpecs(changes).flatMap((spec) => demandsOf(review.view, spec)),
+  );
+}
+
+/**
+ * Returns the options that a restored volume gets, so that its size is known in advance: a backup's listing lacks its
+ * replicas. Undefined for a plain volume from before the limit. Throws PermissionDenied.
+ */
+export function restoreOptions(
+  review: Review,
+  { backup, node, volume }: NewRestore,
+  mount: Mount | undefined,
+): Mount["volumeOptions"] | undefined {
+  const { view } = review;
+  const sized = mount && sizedOptionsOf(mount);
+  const isPlain = mount === undefined ? plainVolumes(review).has(volume) : sized === undefined;
+  if (isPlain && backup.capacityBytes === 0) return undefined;
+  const capacityBytes = Math.max(sized?.capacityBytes ?? CAPACITY_BYTES_MIN, backup.capacityBytes || backup.sizeBytes);
+  const replicas =
+    sized?.replicas ?? Math.max(1, ...view.volumes.byName(volume).map(({ disk }) => disk?.replicas ?? 1));
+  const nodeIds = (node === undefined ? view.nodes.all() : [node]).map(({ id }) => id);
+  checkTotal(review, [{ name: volume, capacityBytes, replicas, nodeIds, count: 1 }]);
+  review.finish(`restore volume ${volume}`);
+  return { ...mount?.volumeOptions, size: sizeOption(capacityBytes), replicas: String(replicas) };
+}
+
+function plainVolumes(review: Review): ReadonlySet<string> {
+  return new Set(ownCopies(review).flatMap(({ disk, name }) => (disk?.capacityBytes ? [] : name)));
+}
+
+function whyUncountable({ mode }: NormalizedServiceSpec, mount: Mount, mayBePlain: boolean): string | undefined {
+  if (sizedOptionsOf(mount) === undefined)
+    return mayBePlain ? undefined : "needs a size: use a named volume with driver_opts.size, or volume-opt=size=SIZE";
+  const isPerTask = templateFieldsOf(mount.source).some((field) => isWithin("Task.ID", field) || field === "Task.Name");
+  const varies = isPerTask || isPerNode(mount) || (isPerSlot(mount) && mode.$case !== "replicated");
+  return varies ? "needs a name that is fixed, or varies only by the slot of a replicated service" : undefined;
+}
+
+export function volumeTotal(review: Review, requested: readonly Demand[] = []): number {
+  return volumeBytes(review, [...currentSpecs(review).flatMap((spec) => demandsOf(review.view, spec)), ...requested]);
+}
+
+function checkTotal(review: Review, requested: readonly Demand[]): void {
+  const { volumeBytes: limit = Infinity } = review.user.spec.limits;
+  const total = volumeTotal(review, requested);
+  if (total > limit && total > volumeTotal(review))
+    review.reject(
+      `volume size: all copies of the user's volumes would total ${printBytes(total)}, and the limit is ${printBytes(limit)}: remove unused volumes with "tsswarm volume rm", or ask an admin to raise --limit-volume-size`,
+    );
+}

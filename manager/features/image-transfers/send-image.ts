@@ -1,0 +1,99 @@
+// `image push --to-nodes`: makes nodes fetch an image from their peers before a task needs it. The data goes directly
+// from node to node.
+
+import { errorText, unavailable } from "../../../proto/base/errors.ts";
+import { MergedStream } from "../../../proto/base/merge.ts";
+import type { InventoryTag } from "../../../proto/gen/blobs.ts";
+import { SendImageMessage, type SendImageRequest } from "../../../proto/gen/control.ts";
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
+import type { ImageOpen } from "../../../proto/gen/streams.ts";
+import { familiarReference, parseImageReference } from "../../../proto/model/image/reference.ts";
+import { nodeName } from "../../../proto/model/node.ts";
+import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
+import type { Store } from "../../persistence/store/store.ts";
+import { emptyInput, type TaskStreams } from "../../mechanisms/calls/query-nodes.ts";
+import { findNode } from "../../lifecycle/nodes/nodes.ts";
+import { fieldError } from "../../mechanisms/validation/fields.ts";
+
+export interface SendImageDeps {
+  readonly store: Store;
+  readonly streams: TaskStreams;
+  /** Absent if image sharing between nodes is disabled. */
+  readonly imageRights?: ImageGrants;
+  readonly managerTags?: () => readonly { readonly tag: InventoryTag }[];
+}
+
+/** Authorizes nodes to fetch images that none of their tasks use. */
+export interface ImageGrants {
+  /** Grants access until the returned function is called. */
+  send(nodeId: string, digest: string): () => void;
+  /** Whether the node can fetch images from peers. */
+  takesPart(nodeId: string): boolean;
+  readonly locations?: { filesStackOf(digest: string): string | undefined };
+}
+
+const DIGEST = /^sha256:[0-9a-f]{64}$/;
+/** Maximum nodes that fetch the image concurrently. */
+const CONCURRENCY_MAX = 32;
+const REFS_MAX = 1_000;
+
+/** Throws NotFound for an unknown node and InvalidArgument for an invalid image name or digest. */
+export async function* sendImage(
+  deps: SendImageDeps,
+  { digest, name, nodeRefs }: SendImageRequest,
+  { signal }: CallContext,
+): AsyncGenerator<SendImageMessage, void, undefined> {
+  if (!DIGEST.test(digest)) throw fieldError("digest", "the digest must be sha256: followed by 64 hexadecimal digits");
+  if (nodeRefs.length > REFS_MAX) throw fieldError("nodeRefs", `at most ${REFS_MAX} nodes can be specified`);
+  if (deps.imageRights?.locations?.filesStackOf(digest) !== undefined)
+    throw fieldError("digest", "this image holds a stack's project files, which go only to the nodes of its tasks");
+  const familiar = familiarReference(parseImageReference(name));
+  const owned = deps
+    .managerTags?.()
+    .find(({ tag }) => tag.tag === familiar && tag.digest === digest && tag.stacks.length > 0);
+  const image = { digest, name: familiar, isReplica: false, ...(owned && { owners: { stacks: owned.tag.stacks } }) };
+  const view = deps.store.view();
+  const isUp = ({ status }: NormalizedNode): boolean => status.state === NodeStatus_State.READY;
+  const nodes = nodeRefs.length === 0 ? [...view.nodes.all()].filter(isUp) : nodeRefs.map((ref) => findNode(view, ref));
+  const merge = new MergedStream<SendImageMessage>();
+  const rest = new Map(nodes.map((node) => [node.id, node])).values();
+  const lane = async function* (): AsyncGenerator<SendImageMessage, void, undefined> {
+    for (const node of rest) yield* sendImageToNode(deps, { node, image }, signal);
+  };
+  for (let count = Math.min(CONCURRENCY_MAX, nodes.length); count > 0; count -= 1) merge.add(lane());
+  merge.seal();
+  yield* merge;
+}
+
+/** Sends the image to one node. The last message carries the result. */
+export async function* sendImageToNode(
+  { imageRights, streams }: SendImageDeps,
+  { image, node }: { readonly image: ImageOpen; readonly node: NormalizedNode },
+  signal: AbortSignal,
+): AsyncGenerator<SendImageMessage, void, undefined> {
+  const of = { nodeId: node.id, nodeName: nodeName(node) };
+  const end = (error = ""): SendImageMessage => SendImageMessage.create({ ...of, ended: true, error });
+  if (node.status.state !== NodeStatus_State.READY) {
+    yield end("it is down");
+    return;
+  }
+  if (imageRights?.takesPart(node.id) === false) {
+    yield end("it has not reported that it can fetch images from other nodes");
+    return;
+  }
+  const release = imageRights?.send(node.id, image.digest);
+  try {
+    const open = { taskId: "", kind: { $case: "image", value: image } } as const;
+    for await (const { frame } of streams.connect(of, { open, input: emptyInput() }, signal)) {
+      if (frame?.$case === "imageReceived") yield SendImageMessage.create({ ...of, ...frame.value });
+      if (frame?.$case === "error") throw unavailable(frame.value.message);
+    }
+    yield end();
+  } catch (error) {
+    signal.throwIfAborted();
+    yield end(errorText(error));
+  } finally {
+    release?.();
+  }
+}

@@ -1,0 +1,131 @@
+// Plans and starts a rolling reboot, on request or when the reboot window is open.
+
+import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
+import type { Random } from "../../../../proto/base/random.ts";
+import {
+  Maintenance,
+  MaintenanceStep,
+  MaintenanceStep_State as Step,
+  Maintenance_State as State,
+  type Reboot,
+  type RebootEffect,
+  type StartRebootRequest,
+  type StartRebootResponse,
+} from "../../../../proto/gen/maintenance.ts";
+import { newId } from "../../../../proto/model/ids.ts";
+import { rebootWindowAt } from "../../../../proto/model/maintenance/reboot-window.ts";
+import { isMaintenanceActive, maintenanceOf, revertibleUpgrade } from "../../../../proto/model/maintenance/state.ts";
+import { nodeName, nodeNameOf } from "../../../../proto/model/node.ts";
+import type { NormalizedNode } from "../../../../proto/model/objects.ts";
+import { isRehearsal } from "../../../../proto/model/recovery.ts";
+import { findNode } from "../../../lifecycle/nodes/nodes.ts";
+import type { Store } from "../../../persistence/store/store.ts";
+import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
+import { rebootingNodeId } from "../../../mechanisms/volumes/reboot-hold.ts";
+import { checkNoMaintenance } from "../busy.ts";
+import { setMaintenance } from "../run.ts";
+import { isAway, whyUnable } from "./conditions.ts";
+import { type PredictionDeps, effectsOf, predictReboot } from "./effects.ts";
+import { switchesOn } from "../../../mechanisms/volumes/moves/switches.ts";
+
+const MONITOR_MS = 60_000;
+const MONITOR_MAX_MS = 3_600_000;
+const REFS_MAX = 1_000;
+
+export interface RebootDeps extends PredictionDeps {
+  readonly store: Store;
+  readonly random: Random;
+  readonly leaderId: string;
+}
+
+export async function startReboot(
+  deps: RebootDeps,
+  request: StartRebootRequest,
+  signal: AbortSignal,
+): Promise<StartRebootResponse> {
+  const { store } = deps;
+  const monitorMs = request.monitorMs || MONITOR_MS;
+  if (monitorMs < 0 || monitorMs > MONITOR_MAX_MS) throw invalid("invalid --monitor: it must be at most 1h");
+  const nodes = selected(store.view(), request);
+  checkIdle(store.view());
+  const steps = stepsFor(store.view(), nodes, deps);
+  const effects: RebootEffect[] = [];
+  for (const node of nodes.filter((each) => whyUnable(each) === undefined)) {
+    const prediction = await predictReboot(deps, node, signal);
+    effects.push(...effectsOf(store.view(), node, prediction));
+  }
+  if (request.plan) return { maintenance: Maintenance.create({ steps, reboot: {} }), effects };
+  const downtime = effects.filter(({ downtimeKey }) => downtimeKey !== "");
+  if (downtime.length > 0 && !request.allowDowntime) {
+    const lines = downtime.map(({ nodeId, text }) => `  ${nodeNameOf(store.view().nodes, nodeId)}: ${text}`);
+    throw preconditionError(
+      ["the reboot would cause downtime: add --allow-downtime to accept it", ...lines].join("\n"),
+    );
+  }
+  const downtimeKeys = [...new Set(downtime.map(({ downtimeKey }) => downtimeKey))];
+  return store.update((tx) => {
+    signal.throwIfAborted();
+    checkIdle(tx);
+    return { maintenance: begin(tx, deps, { steps, reboot: { downtimeKeys, monitorMs } }), effects };
+  });
+}
+
+export function openWindow(tx: WriteTx): { readonly opensAtMs: number } | undefined {
+  const window = rebootWindowAt(tx.clusters.all()[0]?.spec ?? {}, tx.atMs);
+  return window !== undefined && window.opensAtMs <= tx.atMs ? window : undefined;
+}
+
+/**
+ * Starts at most one reboot per window, so that a flag that stays causes no loop. After a failure, an admin must start
+ * the next one: otherwise a kernel that does not boot would cost a node in every window.
+ */
+export function startScheduled(tx: WriteTx, deps: RebootDeps): void {
+  const last = maintenanceOf(tx);
+  const nodes = tx.nodes.all().filter(({ host }) => host?.rebootRequired === true);
+  if (nodes.length === 0 || isMaintenanceActive(last) || revertibleUpgrade(tx) !== undefined || isRehearsal(tx)) return;
+  if (last?.state === State.STOPPED && last.steps.some(({ state }) => state === Step.FAILED)) return;
+  const window = openWindow(tx);
+  if (window === undefined || (last?.sinceMs ?? 0) >= window.opensAtMs) return;
+  begin(tx, deps, { steps: stepsFor(tx, nodes, deps), reboot: { scheduled: true, monitorMs: MONITOR_MS } });
+}
+
+function begin(
+  tx: WriteTx,
+  { random }: RebootDeps,
+  plan: { readonly steps: readonly MaintenanceStep[]; readonly reboot: Partial<Reboot> },
+): Maintenance {
+  const maintenance = Maintenance.create({ ...plan, id: newId(random), startedAtMs: tx.atMs, sinceMs: tx.atMs });
+  setMaintenance(tx, maintenance);
+  return maintenance;
+}
+
+function checkIdle(tx: ReadTx): void {
+  checkNoMaintenance(tx);
+  const awaited = tx.nodes.get(rebootingNodeId(tx));
+  if (awaited !== undefined && isAway(awaited))
+    throw preconditionError(`node ${nodeName(awaited)} has not returned from its reboot: bring it back, or remove it`);
+}
+
+function selected(tx: ReadTx, { all, force, nodeRefs }: StartRebootRequest): readonly NormalizedNode[] {
+  if (all === nodeRefs.length > 0) throw invalid("specify either the nodes to reboot or --all");
+  if (nodeRefs.length > REFS_MAX) throw invalid(`more than ${REFS_MAX} nodes are specified: use --all`);
+  // A node that does not report may need it too, and so is listed as skipped.
+  if (all) return tx.nodes.all().filter(({ host }) => force || host?.rebootRequired !== false);
+  return [...new Set(nodeRefs.map((ref) => findNode(tx, ref)))].map((node) => {
+    const reason = whyUnable(node);
+    if (reason !== undefined) throw preconditionError(`cannot reboot node ${nodeName(node)}, because ${reason}`);
+    return node;
+  });
+}
+
+/** Homes follow the nodes of their replicas, so that a volume rarely switches twice. Otherwise workers go first. */
+function stepsFor(tx: ReadTx, nodes: readonly NormalizedNode[], { leaderId }: RebootDeps): readonly MaintenanceStep[] {
+  const rankOf = (node: NormalizedNode): number =>
+    node.id === leaderId ? 4 : (switchesOn(tx, node).length > 0 ? 2 : 0) + Number(node.managerStatus !== undefined);
+  return nodes
+    .map((node) => ({ nodeId: node.id, nodeName: nodeName(node), message: whyUnable(node) ?? "", rank: rankOf(node) }))
+    .sort((a, b) => a.rank - b.rank || (a.nodeName < b.nodeName ? -1 : 1))
+    .map(({ rank: _rank, ...step }) =>
+      MaintenanceStep.create({ ...step, state: step.message === "" ? Step.PENDING : Step.SKIPPED }),
+    );
+}

@@ -1,0 +1,53 @@
+// Completes the volume jobs of simulated moves, failovers and conversions, as their nodes would if nothing failed.
+
+import { type VolumeJob, VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
+import { VolumeDisk, VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { isFinished } from "../../../proto/model/volume/jobs.ts";
+import { sizedOptions } from "../../../proto/model/volume/sized.ts";
+import type { WriteTx } from "../../persistence/store/tx.ts";
+import { isConvertJob } from "../../mechanisms/volumes/conversion/jobs.ts";
+import { storeReports } from "../../mechanisms/volumes/reports.ts";
+
+/** Returns true if any job finished. */
+export function finishVolumeJobs(tx: WriteTx, isSilent?: (nodeId: string) => boolean): boolean {
+  const isFailover = ({ work }: VolumeJob): boolean => work?.$case === "activate" && work.value.awaitsLease === true;
+  if (tx.volumeMoves.count() === 0 && !tx.volumeJobs.all().some((job) => isFailover(job) || isConvertJob(job)))
+    return false;
+  const responds = (nodeId: string): boolean => isSilent?.(nodeId) !== true;
+  const moves = tx.volumeMoves.all().filter((move) => responds(move.sourceNodeId) && responds(move.targetNodeId));
+  const ofMoves = new Set(moves.flatMap(({ jobIds }) => jobIds));
+  const jobs = tx.volumeJobs
+    .all()
+    .filter(
+      (job) =>
+        !isFinished(job) &&
+        responds(job.nodeId) &&
+        (ofMoves.has(job.id) || isConvertJob(job) || job.work?.$case === "activate"),
+    )
+    .slice(0, DEFAULTS.transactionChangesMax / 4);
+  for (const job of jobs) {
+    const status = { ...job.status, state: VolumeJobStatus_State.SUCCEEDED, changedAtMs: tx.atMs };
+    tx.volumeJobs.update({ ...job, status });
+    const disk = diskAfter(tx, job);
+    if (disk === undefined) continue;
+    storeReports(tx, job.nodeId, [
+      { name: job.volume, removed: false, present: true, hasData: true, shared: false, disk },
+    ]);
+  }
+  return jobs.length > 0;
+}
+
+/** Returns undefined if the job leaves the node's copy as it is. */
+function diskAfter(tx: WriteTx, { nodeId, volume, work }: VolumeJob): VolumeDisk | undefined {
+  const copies = tx.volumes.byName(volume);
+  if (work?.$case === "convert" && work.value.final) {
+    const own = copies.find((copy) => copy.nodeId === nodeId)?.disk;
+    return { ...VolumeDisk.create(), ...own, ...sizedOptions(work.value.options) };
+  }
+  if (work?.$case !== "activate") return undefined;
+  const { epoch, lineage } = work.value;
+  // Without its size, the new home would look like a plain volume that awaits its conversion.
+  const capacityBytes = Math.max(0, ...copies.map(({ disk }) => disk?.capacityBytes ?? 0));
+  return VolumeDisk.create({ state: VolumeDisk_State.ACTIVE, lineage, epoch, capacityBytes });
+}

@@ -1,0 +1,54 @@
+// Gives a backup's state the protection that this host knew in the lost cluster, and records which nodes may know more.
+// It runs before the state becomes the new cluster's log, so that nothing is ever served without it.
+
+import type { ProtectionInUse } from "../../../proto/gen/dispatcher.ts";
+import { hasLeftCluster } from "../../../proto/model/monitoring/conditions.ts";
+import { isDown } from "../../../proto/model/node.ts";
+import { clusterRoutesOf, routesOf } from "../../../proto/model/routes/routes.ts";
+import { keepEncryption } from "../../mechanisms/dispatcher/restore/encryption.ts";
+import { isNews, routeWrites } from "../../mechanisms/dispatcher/restore/route-writes.ts";
+import { routerConfigOf } from "../../mechanisms/routing/entries.ts";
+import type { Store } from "../../persistence/store/store.ts";
+import { awaitDownNodes, replacedNodes } from "./restore-hold.ts";
+
+export async function restoreProtection(
+  draft: Store,
+  self: { readonly nodeId: string; readonly advertiseAddr: string; readonly protection?: ProtectionInUse | undefined },
+  backupAtMs: number,
+): Promise<void> {
+  const { clusters, nodes, services } = draft.view();
+  const own = clusters.get(self.protection?.clusterId ?? "") === undefined ? undefined : self.protection;
+  const newer = own !== undefined && isNews(own.changedAtMs, { knownAtMs: backupAtMs }) ? own : undefined;
+  const former = nodes.get(own?.nodeId ?? "");
+  // A host that left the cluster before the backup knows nothing about the time after it.
+  const isCurrent = newer !== undefined || (former !== undefined && !hasLeftCluster(former.status));
+  const gone = new Set([self.nodeId, own?.nodeId, ...replacedNodes(nodes.all(), self).map(({ id }) => id)]);
+  const wasRouter = isCurrent && own !== undefined && own.routes.length > 0;
+  const unreportedNodeIds = nodes.all().flatMap(({ id }) => (gone.has(id) ? [] : id));
+  const hasRoutes =
+    services.all().some(({ spec }) => routesOf(spec).length > 0) ||
+    clusterRoutesOf(routerConfigOf(draft.view())).length > 0;
+  await draft.update((tx) => {
+    for (const cluster of tx.clusters.all()) tx.clusters.update({ ...cluster, restoredProtection: undefined });
+  });
+  if (newer !== undefined) {
+    if (newer.encryption !== undefined) await draft.update(keepEncryption(newer.encryption));
+    // A host that was away at the time of the backup may have missed a change that the backup has.
+    const mayBeOlder = newer.changedAtMs <= backupAtMs && (former === undefined || isDown(former));
+    for (const write of routeWrites(draft.view(), newer, mayBeOlder ? "narrow" : "replace")) await draft.update(write);
+  }
+  if (hasRoutes) await awaitDownNodes(draft);
+  // This comes last, because reports take what is written after `restoredAtMs` for a user's choice.
+  await draft.update((tx) => {
+    const restoredProtection = {
+      knownAtMs: Math.max(backupAtMs, wasRouter ? own.changedAtMs : 0),
+      unreportedNodeIds,
+      routesReportedAtMs: wasRouter ? tx.atMs : 0,
+      isEncryptionKnown: isCurrent,
+      hasOptedOut: false,
+      restoredAtMs: tx.atMs,
+      isRouterWaitOver: !hasRoutes,
+    };
+    for (const cluster of tx.clusters.all()) tx.clusters.update({ ...cluster, restoredProtection });
+  });
+}

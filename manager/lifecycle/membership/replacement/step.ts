@@ -1,0 +1,56 @@
+// What the rules of manager replacement read and decide.
+
+import type { UnixMs } from "../../../../proto/base/clock.ts";
+import type { ManagerPolicyStatus } from "../../../../proto/gen/managers.ts";
+import { isMaintenanceActive } from "../../../../proto/model/maintenance/state.ts";
+import { isDown } from "../../../../proto/model/node.ts";
+import type { NormalizedCluster } from "../../../../proto/model/objects.ts";
+import { APPLY_COMMAND } from "../../../../proto/model/restore.ts";
+import type { ReadTx } from "../../../persistence/store/tx.ts";
+import type { MemberView } from "../../../persistence/replication/group-log.ts";
+
+export interface Situation {
+  readonly view: ReadTx;
+  readonly cluster: NormalizedCluster;
+  readonly status: ManagerPolicyStatus;
+  readonly members: readonly MemberView[];
+  readonly now: UnixMs;
+  readonly wasDownRecently: (nodeId: string) => boolean;
+}
+
+/** The status and the roles change in one transaction. An empty step waits. */
+export interface Step {
+  readonly status?: Partial<ManagerPolicyStatus>;
+  readonly promoteId?: string;
+  readonly demoteId?: string;
+  /** The voter to remove from the Raft group. Such a step does nothing else. */
+  readonly removeRaftId?: number;
+}
+
+/** Either sign alone is not enough: a manager without a session may still vote, and Raft notices brief silences. */
+export function isDead(view: ReadTx, { nodeId, reachable }: MemberView): boolean {
+  return !reachable && isDown(view.nodes.get(nodeId));
+}
+
+/** A forged claim can only postpone a replacement, which raises an alert. */
+export function isLocked({ cluster, view }: Situation, nodeId: string): boolean {
+  return cluster.autolock !== undefined && view.nodes.get(nodeId)?.status.locked === true;
+}
+
+export function canVote({ isCaughtUp, isDiskFull, reachable }: MemberView): boolean {
+  return isCaughtUp && reachable && !isDiskFull;
+}
+
+/** Why this manager must not be replaced now, or if the ID is empty, why none must be added. */
+export function obstacleOf(situation: Situation, oldNodeId: string): string | undefined {
+  const { cluster, members } = situation;
+  if (isMaintenanceActive(cluster.maintenance)) return "an upgrade or a reboot is running";
+  if (cluster.restore !== undefined) return `a restore is on hold: run ${APPLY_COMMAND}`;
+  // Until the rotation ends, whoever has the old root's key can pose as any worker.
+  if (cluster.rootCa.rotation !== undefined)
+    return "the root CA is being rotated: start the nodes that are down, or demote and remove them";
+  if (isLocked(situation, oldNodeId)) return "it is only locked: run `tsswarm swarm unlock` on it";
+  if (members.filter(({ isLearner }) => !isLearner).length === 1)
+    return "two managers are less available than one: add two with `tsswarm node promote`";
+  return undefined;
+}

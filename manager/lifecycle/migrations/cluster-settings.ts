@@ -1,0 +1,60 @@
+// Fills in the settings that older clusters do not store.
+
+import { type ClusterSpec, VolumePolicy } from "../../../proto/gen/specs.ts";
+import { tunnelPortOf } from "../../../proto/model/network/encryption.ts";
+import type { Changes, Migration } from "./migration.ts";
+
+/** Their tasks used to start without their data. Waiting stops no running task, so the old default is not recorded. */
+export const WAIT_FOR_VOLUMES: Migration = {
+  name: "volume policy",
+  level: 5,
+  when: "at once",
+  changes: settings(({ onVolumeUnavailable }) => ({ onVolumeUnavailable: onVolumeUnavailable ?? VolumePolicy.WAIT })),
+};
+
+/** Isolation would cut the connections between services that share no network. */
+export const ISOLATION_OFF: Migration = {
+  name: "network isolation",
+  level: 5,
+  when: "at once",
+  changes: settings(({ networkIsolation }) => ({ networkIsolation: networkIsolation ?? false })),
+  *oldBehavior(view) {
+    if (view.clusters.all()[0]?.spec.networkIsolation === false)
+      yield {
+        id: "network-isolation-off",
+        detail: "network isolation is off, so a container can reach unpublished ports of tasks on other networks",
+        remedy:
+          'give services that talk to each other a common network, then run "tsswarm swarm update --network-isolation"',
+      };
+  },
+};
+
+/** Encryption would cut off nodes whose firewall blocks its port. An absent setting already means off. */
+export const ENCRYPTION_OFF: Migration = {
+  name: "data path encryption",
+  level: 5,
+  when: "at once",
+  changes: {},
+  *oldBehavior(view) {
+    const [cluster] = view.clusters.all();
+    if (cluster !== undefined && cluster.spec.encryptDataPath === undefined)
+      yield {
+        id: "data-path-unencrypted",
+        detail: "traffic between nodes is not encrypted, except on networks with the option encrypted",
+        remedy: `allow ${tunnelPortOf(cluster.spec)}/udp between the nodes and run "tsswarm swarm update --encrypt-data-path", or confirm a private network with --encrypt-data-path=false`,
+      };
+  },
+};
+
+export const ADDRESS_POOLS: Migration = {
+  name: "address pools",
+  level: 5,
+  when: "at once",
+  changes: settings(({ addressPools }) => ({
+    addressPools: addressPools.length > 0 ? addressPools : [{ base: "10.0.0.0/8", size: 16 }],
+  })),
+};
+
+function settings(change: (spec: ClusterSpec) => Partial<ClusterSpec>): Changes {
+  return { cluster: (cluster) => ({ ...cluster, spec: { ...cluster.spec, ...change(cluster.spec) } }) };
+}

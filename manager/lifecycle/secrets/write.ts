@@ -1,0 +1,102 @@
+// Handlers that create, change and remove secrets and configs.
+
+import type { RemoveResponse } from "../../../proto/gen/control.ts";
+import type {
+  CreateFileRequest,
+  FileRequest,
+  SetFileRequest,
+  SetFileResponse,
+  UpdateFileRequest,
+} from "../../../proto/gen/files.ts";
+import type { StoredFile } from "../../../proto/gen/objects.ts";
+import { FileSpec } from "../../../proto/gen/specs.ts";
+import { newId } from "../../../proto/model/ids.ts";
+import { changedMeanwhile } from "../../../proto/model/secrets/files.ts";
+import { secretVariables } from "../../../proto/model/secrets/variables.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { checkRenewal } from "../../mechanisms/routing/certificates/own.ts";
+import { authorOf } from "../../mechanisms/calls/author.ts";
+import { optionUsers } from "../../mechanisms/routing/files.ts";
+import type { ServiceDeps } from "../services/services.ts";
+import { fieldError } from "../../mechanisms/validation/fields.ts";
+import { checkRestartKeepsCopies } from "../nodes/private-copies.ts";
+import { checkVersion } from "../../mechanisms/calls/versions.ts";
+import { addFile, addVersion, dropFile, findFile, hasSameContent } from "../../mechanisms/secret-store/stored.ts";
+import { servicesReferencing, versionsIn } from "../../mechanisms/secret-store/usage.ts";
+import { checkFileLabels, fileKindName, validateFile } from "../../mechanisms/validation/secrets.ts";
+import { checkVariableContent } from "../../mechanisms/validation/secret-variables.ts";
+
+export async function createFile(
+  { random, store }: ServiceDeps,
+  { kind, spec = FileSpec.create(), data }: CreateFileRequest,
+): Promise<StoredFile> {
+  const noun = fileKindName(kind);
+  validateFile(noun, { spec, data });
+  const id = newId(random);
+  await store.update((tx) => addFile(tx, noun, { id, spec, data }));
+  return findFile(store.view(), noun, id);
+}
+
+/** Docker's update, which changes only labels. Throws OutOfSequence for a stale version. */
+export async function updateFile(
+  { store }: ServiceDeps,
+  { kind, ref, version, spec = FileSpec.create(), data }: UpdateFileRequest,
+): Promise<StoredFile> {
+  const noun = fileKindName(kind);
+  checkFileLabels(spec.labels);
+  const id = await store.update((tx) => {
+    const file = findFile(tx, noun, ref);
+    const { name } = file.spec;
+    if (spec.name !== name || (data.length > 0 && !hasSameContent(tx, file, { spec: file.spec, data })))
+      throw fieldError("spec", `only updates to Labels are allowed; 'tsswarm ${noun} set ${name}' changes the content`);
+    checkVersion({ found: file.meta.version, requested: version });
+    tx[`${noun}s`].update({ ...file, spec: { ...file.spec, labels: spec.labels } });
+    return file.id;
+  });
+  return findFile(store.view(), noun, id);
+}
+
+/**
+ * Stores a new version with the list of services to update. They may not fit in one transaction, so the leader's pass
+ * updates them, even after a change of leader. Unchanged content creates no version, but is still rolled out to
+ * services that use an older one.
+ */
+export async function setFile(
+  { leaderId, store }: ServiceDeps,
+  { kind, ref, data, replaces }: SetFileRequest,
+  context: CallContext,
+): Promise<SetFileResponse> {
+  const noun = fileKindName(kind);
+  const { id, ...outcome } = await store.update((tx) => {
+    const before = findFile(tx, noun, ref);
+    if (replaces !== undefined && replaces !== before.current) throw changedMeanwhile(noun, before.spec.name);
+    const content = { id: before.id, spec: before.spec, data };
+    validateFile(noun, content);
+    const users = servicesReferencing(tx, before.id);
+    for (const { spec } of users)
+      for (const variable of secretVariables(spec.task.container))
+        if (variable.id === before.id)
+          checkVariableContent({ ...variable, service: spec.name }, { ...before.spec, data });
+    const unchanged = hasSameContent(tx, before, content);
+    const file = unchanged ? before : addVersion(tx, noun, content);
+    const warnings = noun === "secret" && !unchanged ? checkRenewal(tx, file.spec.name, tx.atMs) : [];
+    const serviceIds = users
+      .filter(({ spec }) => versionsIn(spec.task, file.id).some((version) => version !== file.current))
+      .map((service) => service.id);
+    checkRestartKeepsCopies(tx, serviceIds);
+    if (serviceIds.length > 0)
+      tx[`${noun}s`].update({ ...file, toUpdate: serviceIds, author: authorOf(tx, context, leaderId) });
+    const routedServiceIds = optionUsers(tx, { noun, name: file.spec.name }).map((service) => service.id);
+    return { id: file.id, unchanged, serviceIds, routedServiceIds, warnings };
+  });
+  return { ...outcome, file: findFile(store.view(), noun, id) };
+}
+
+export async function removeFile({ store }: ServiceDeps, { kind, ref }: FileRequest): Promise<RemoveResponse> {
+  const noun = fileKindName(kind);
+  return store.update((tx) => {
+    const file = findFile(tx, noun, ref);
+    dropFile(tx, noun, file);
+    return { id: file.id };
+  });
+}

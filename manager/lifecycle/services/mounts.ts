@@ -1,0 +1,87 @@
+// Decides the parts of an incoming spec's mounts that depend on the service's current spec, and that clients may not
+// know: which binds of Docker's paths are mapped, the digests of mounted images, and the stacks and
+// sharing of volumes.
+
+import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
+import { earlierImageMount, withMounts } from "../../../proto/model/image/mounted-images.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { withMappedBinds } from "../../../proto/model/volume/docker-paths.ts";
+import { canDeclareSharing, isShareable, withSharingOf } from "../../../proto/model/volume/sharing.ts";
+import { hasPlainStorage } from "../../../proto/model/volume/sized.ts";
+import type { ReadTx } from "../../persistence/store/tx.ts";
+import { currentCopies } from "../../mechanisms/volumes/backups/source.ts";
+
+export function withEffectiveMounts(
+  requested: NormalizedServiceSpec,
+  before: NormalizedServiceSpec | undefined,
+): NormalizedServiceSpec {
+  const { container } = requested.task;
+  const mounts = withMappedBinds(container, before?.task.container);
+  return withMounts(
+    requested,
+    mounts.map((mount) => withSharingOf(withVolumeStack(mount, before), before?.task.container.mounts ?? [])),
+  );
+}
+
+/**
+ * Pushing the image, or deploying from another manager, must not replace tasks that mount the same digest. Docker's API
+ * sends only the path of project files, which is not valid by itself.
+ */
+export function withEarlierImages(
+  spec: NormalizedServiceSpec,
+  before: NormalizedServiceSpec | undefined,
+): NormalizedServiceSpec {
+  const mounts = spec.task.container.mounts.map((mount) => {
+    const { image } = mount;
+    const earlier = earlierImageMount(mount, before)?.image;
+    if (image === undefined || earlier === undefined || !["", earlier.digest].includes(image.digest)) return mount;
+    return { ...mount, image: { ...earlier, subpath: image.subpath, files: image.files ?? earlier.files } };
+  });
+  return withMounts(spec, mounts);
+}
+
+/** How `before` mounts the same named volume. */
+export function earlierVolumeMounts({ source }: Mount, before: NormalizedServiceSpec | undefined): readonly Mount[] {
+  return (
+    before?.task.container.mounts.filter((each) => each.type === Mount_Type.VOLUME && each.source === source) ?? []
+  );
+}
+
+/** Docker's API sends neither field. `tsswarm up` sends no seed for a volume that exists. */
+export function withEarlierSeeds(
+  view: ReadTx,
+  spec: NormalizedServiceSpec,
+  before: NormalizedServiceSpec | undefined,
+): NormalizedServiceSpec {
+  const withEarlier = (mount: Mount): Mount => {
+    const [earlier] = mount.type === Mount_Type.VOLUME ? earlierVolumeMounts(mount, before) : [];
+    if (earlier === undefined) return mount;
+    const keepsSeed = mount.volumeCreateSubpath === undefined || currentCopies(view, mount.source).length > 0;
+    const volumeSeed = mount.volumeSeed ?? (keepsSeed && hasPlainStorage(mount) ? earlier.volumeSeed : undefined);
+    const same = earlierVolumeMounts(mount, before).find(({ target }) => target === mount.target);
+    return { ...mount, volumeSeed, volumeCreateSubpath: mount.volumeCreateSubpath ?? same?.volumeCreateSubpath };
+  };
+  return withMounts(spec, spec.task.container.mounts.map(withEarlier));
+}
+
+/** An admin's deploy must not replace the tasks that a deployer started from the same file. */
+function withVolumeStack(mount: Mount, before: NormalizedServiceSpec | undefined): Mount {
+  if (mount.type !== Mount_Type.VOLUME) return mount;
+  // Only an admin can set other options, and a node would reject them for a volume that is bound to a stack.
+  const earlier = hasPlainStorage(mount) ? earlierVolumeMounts(mount, before) : [];
+  const stack = mount.volumeStack ?? earlier[0]?.volumeStack;
+  return stack === undefined ? mount : { ...mount, volumeStack: stack === "" ? undefined : stack };
+}
+
+/**
+ * A stack file lists all of a service's shareable volumes, so no other volume keeps that setting. A spec without an
+ * autoscaling policy did not come from a stack file.
+ */
+export function withExplicitSharing(spec: NormalizedServiceSpec): NormalizedServiceSpec {
+  if (spec.autoscale === undefined) return spec;
+  const explicit = (mount: Mount): Mount =>
+    canDeclareSharing(mount)
+      ? { ...mount, volumeShared: isShareable(mount), sharedStorage: mount.sharedStorage === true }
+      : mount;
+  return withMounts(spec, spec.task.container.mounts.map(explicit));
+}

@@ -1,0 +1,28 @@
+// Writes the changes of expiries to the leader's audit log, because a stack expires without a call that could be audited.
+
+import type { AuditEntry } from "../../../../proto/gen/audit.ts";
+import { hasExpired, printLifetime } from "../../../../proto/model/service/expiry.ts";
+import { splitAuthor } from "../../../../proto/model/users/user.ts";
+import type { StoreEvent } from "../../../persistence/store/events.ts";
+import type { Store } from "../../../persistence/store/store.ts";
+
+export type Audit = (entry: Pick<AuditEntry, "user" | "action" | "target" | "detail">) => void;
+
+/** Returns the function that stops it. */
+export function auditExpiries(store: Store, audit: Audit | undefined): () => void {
+  return store.subscribe(({ author, events }) => {
+    for (const event of events) {
+      if (event.kind !== "expiration") continue;
+      const detail = detailOf(event);
+      const { user } = splitAuthor(author ?? event.object.author);
+      if (detail !== undefined) audit?.({ action: "expiry", user, target: `stack ${event.object.stack}`, detail });
+    }
+  });
+}
+
+function detailOf({ action, object, old }: StoreEvent & { readonly kind: "expiration" }): string | undefined {
+  if (action === "remove") return hasExpired(object) ? undefined : "cleared";
+  if (hasExpired(object)) return hasExpired(old) ? undefined : "expired";
+  if (object.lifetimeMs === old?.lifetimeMs) return undefined;
+  return object.lifetimeMs === 0 ? "paused" : `set to ${printLifetime(object.lifetimeMs)}`;
+}

@@ -1,0 +1,92 @@
+// Selects the volumes and images that go with an expired stack. They are selected once, while no other stack can have
+// its name, so a node that returns later deletes exactly these.
+
+import { tagOfImage } from "../../../../proto/model/image/reference.ts";
+import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
+import type { NormalizedExpiry } from "../../../../proto/model/service/expiry.ts";
+import { isTemplate } from "../../../../proto/model/task/template.ts";
+import { isRestoredAside } from "../../services/ownership/stack-expiry.ts";
+import { imageNeeds } from "../../../persistence/store/image-needs.ts";
+import { isOnDownNode } from "../../../persistence/store/lookups.ts";
+import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
+import { copyId } from "../../../mechanisms/volumes/copies.ts";
+import { operationOn } from "../../../mechanisms/volumes/epochs/busy.ts";
+import { activationErrorOf } from "../../../mechanisms/volumes/epochs/jobs.ts";
+import { createJob } from "../../../mechanisms/volumes/jobs.ts";
+import { VolumeNames, currentAndPreviousMounts, plannedServices } from "../../../mechanisms/volumes/names.ts";
+import { originOf } from "../../../mechanisms/volumes/origin.ts";
+import { type Turn, write } from "../rollout/turn.ts";
+
+/** A node that stays down keeps the images of any further stacks. */
+const IMAGE_JOBS_PER_NODE_MAX = 100;
+
+/** Whether a copy that is not recorded yet may be about to appear. */
+export function awaitsVolumeWork(tx: ReadTx, expiry: NormalizedExpiry): boolean {
+  const getsReplica = (name: string): boolean =>
+    tx.volumeJobs
+      .byVolume(name)
+      .filter((job) => job.work?.$case === "replicate" && job.status.error === "" && !isOnDownNode(tx, job))
+      .some(({ nodeId }) => tx.volumes.get(copyId({ name, nodeId })) === undefined);
+  return ownCopies(tx, expiry).some(({ name }) => isChanging(tx, name) || getsReplica(name));
+}
+
+/** A marked copy is no home and stale, so that the next stack of that name neither waits for it nor starts on it. */
+export function markVolumes(turn: Turn, expiry: NormalizedExpiry): void {
+  const { tx } = turn;
+  const mark = { expiryId: expiry.id, stale: true, homeOf: [], activation: undefined, inConflict: false };
+  for (const copy of ownCopies(tx, expiry))
+    if (!isChanging(tx, copy.name))
+      write(turn, () => {
+        tx.volumes.update({ ...copy, ...mark });
+        endBackupSeries(tx, copy);
+      });
+}
+
+/** The next stack of that name is meant to start empty, so that raises no alert. */
+function endBackupSeries(tx: WriteTx, copy: NormalizedVolumeCopy): void {
+  for (const state of tx.backupStates.all())
+    if (state.volume === copy.name && state.origin === originOf(copy))
+      tx.backupStates.update({ ...state, origin: "", earlier: undefined });
+}
+
+export function removeImages(turn: Turn, { id, images: built }: NormalizedExpiry): void {
+  const { tx } = turn;
+  if (built.length === 0) return;
+  const shared = new Set(imageNeeds(tx).map(({ container }) => tagOfImage(container.image.replace(/@.*/, ""))));
+  const images = built.map(({ digest, tag }) => ({ digest, tag: shared.has(tag) ? "" : tag }));
+  const work = { $case: "removeImages", value: { images } } as const;
+  for (const { id: nodeId } of tx.nodes.all()) {
+    const jobs = tx.volumeJobs.byNode(nodeId).filter((job) => job.work?.$case === work.$case);
+    if (jobs.length < IMAGE_JOBS_PER_NODE_MAX && !jobs.some(({ ownerId }) => ownerId === id))
+      write(turn, () => createJob(tx, { id: turn.newId(), ownerId: id, volume: "", nodeId, work }));
+  }
+}
+
+/** A volume gets the label only when it is created, and nodes report none for devices and plugins. */
+function ownCopies(tx: ReadTx, expiry: NormalizedExpiry): readonly NormalizedVolumeCopy[] {
+  const { byDeployer, externalVolumes, sinceMs, stack } = expiry;
+  const names = new VolumeNames(tx, currentAndPreviousMounts, plannedServices(tx));
+  const hasPrefix = (name: string): boolean => name.startsWith(`${stack}_`);
+  const isExternal = (name: string): boolean =>
+    externalVolumes.some((source) =>
+      isTemplate(source) ? name.startsWith(source.replace(/\{\{.*/s, "")) : name === source,
+    );
+  const mustStay = ({ createdAtMs = -1, homeOf, name, nodeId }: NormalizedVolumeCopy): boolean =>
+    createdAtMs < sinceMs ||
+    isExternal(name) ||
+    (byDeployer && !hasPrefix(name)) ||
+    !homeOf.every(hasPrefix) ||
+    names.on(tx.nodes.get(nodeId) ?? { id: nodeId })(name).length > 0;
+  const copies = tx.volumes.all().filter((copy) => copy.stack === stack && !copy.shared && copy.expiryId === undefined);
+  const staying = new Set(copies.filter((copy) => mustStay(copy) || isRestoredAside(tx, copy)).map(({ name }) => name));
+  return copies.filter(({ name }) => !staying.has(name));
+}
+
+function isChanging(tx: ReadTx, name: string): boolean {
+  const kind = operationOn(tx, name)?.kind;
+  if (kind !== "activation") return kind !== undefined;
+  // An activation may never end if its node is down, or has lost the volume. Only a staged one can still add a copy.
+  const isStuck = (copy: NormalizedVolumeCopy): boolean =>
+    isOnDownNode(tx, copy) || (copy.activation?.stagedId === "" && activationErrorOf(tx, copy) !== "");
+  return !tx.volumes.byName(name).some(isStuck);
+}

@@ -1,0 +1,284 @@
+// Handlers that start and cancel deployments. Each returns once the request is stored, and the leader's pass does the
+// work.
+
+import { errorText, notFound, preconditionError, unavailable } from "../../../../proto/base/errors.ts";
+import { because } from "../../../../proto/base/reason.ts";
+import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
+import {
+  type DeployStackRequest,
+  type DeployStackResponse,
+  type Deployment,
+  type StackRequest,
+  PlannedStep,
+} from "../../../../proto/gen/stacks.ts";
+import { newId } from "../../../../proto/model/ids.ts";
+import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
+import { routedDrainMs } from "../../../../proto/model/routes/drain.ts";
+import { withScaledCount } from "../../../../proto/model/service/autoscale.ts";
+import { replicasOf } from "../../../../proto/model/service/mode.ts";
+import { Action, DeploymentState, hasEnded, isRemoval } from "../../../../proto/model/service/stack.ts";
+import { updatePlanOf } from "../../../../proto/model/service/update-plan.ts";
+import { coded } from "../../../../proto/model/note.ts";
+import type { CallContext } from "../../../../proto/rpc/caller.ts";
+import { batchesOf } from "../../../../proto/rpc/pages.ts";
+import { receiveStack } from "../../../../proto/rpc/stack-messages.ts";
+import { isNotApplied } from "../../../persistence/store/not-applied.ts";
+import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
+import { sharersOutside } from "../../../mechanisms/volumes/shared-before.ts";
+import { without, writesOf } from "../../../mechanisms/volumes/shared-data.ts";
+import { authorOf } from "../../../mechanisms/calls/author.ts";
+import type { NodeQueryDeps } from "../../../mechanisms/calls/query-nodes.ts";
+import { checkDeployOwnership } from "../../services/ownership/check.ts";
+import { writableMountsOf } from "../../services/ownership/neighbors.ts";
+import { checkPlannedData } from "../plan/data.ts";
+import { withPreviewNames } from "../../services/ownership/preview-names.ts";
+import { checkedCredentials } from "../../services/credentials.ts";
+import { checkConfirmed, dataChanges, dataRecordOf, summaryOf } from "../../services/data-changes.ts";
+import { usernsLossesOfDeploy } from "../plan/required-userns.ts";
+import { routeLossesOfDeploy } from "../../services/route-protection.ts";
+import { checkLossesConfirmed } from "../../services/confirm-losses.ts";
+import { endedByStackRemoval, endedProtection } from "../../services/ended-protection.ts";
+import { forgottenPaths } from "../../services/forgotten-paths.ts";
+import type { ServiceDeps } from "../../services/services.ts";
+import { checkName } from "../../../mechanisms/validation/names.ts";
+import { checkNumber, checkText } from "../../../mechanisms/validation/fields.ts";
+import { DEPLOY_TIMEOUT_MS, deploymentOf, failedDeployment, newStep, withFailure } from "../deployments.ts";
+import { Draft, type NeedsUserns } from "../plan/draft.ts";
+import { fingerprintsOf } from "../plan/drift.ts";
+import { addStackVersion, checkReplaces } from "../stored-files.ts";
+import { belongsTo, labelled, membersOf } from "../../services/ownership/stack-members.ts";
+import { planStack } from "../plan/plan.ts";
+import { nextDeployment, submitDeployment } from "./submit.ts";
+import { checkVolumeDrivers } from "../plan/volume-drivers.ts";
+import { findDeployment } from "./watch.ts";
+import { type Requester, expireNow, expiryOf, putExpiry } from "../../services/ownership/stack-expiry.ts";
+import { plannedExpiry } from "../plan/expiry.ts";
+import { hasExpired } from "../../../../proto/model/service/expiry.ts";
+import { limitedUser } from "../../../../proto/model/users/permissions.ts";
+import { isOneOff } from "../../../../proto/model/service/one-off.ts";
+
+export interface StackDeps extends ServiceDeps, NodeQueryDeps {
+  /** Throws if the caller may not carry out the plan. Except in a dry run, it runs in the transaction that stores it. */
+  readonly admitStack?: (view: ReadTx, draft: Draft) => void;
+  readonly needsUserns?: NeedsUserns;
+  /** Throws if the deploy is sure to fail for a service that is already unavailable. */
+  readonly checkAvailable?: (draft: Draft) => void;
+}
+
+const TIMEOUT_MAX_MS = 30 * 86_400_000;
+/** Time allowed per batch of a rolling update, on top of its delay, when the deploy specifies no timeout. */
+const BATCH_MS = 60_000;
+const WARNINGS_MAX = 200;
+
+/** Throws without changing anything if the stack is invalid or another deployment of it is in progress. */
+export async function* deployStack(
+  deps: StackDeps,
+  requests: AsyncIterable<DeployStackRequest>,
+  context: CallContext,
+): AsyncGenerator<DeployStackResponse> {
+  const { options, stack: sent } = await receiveStack(requests);
+  const { dryRun, noRollback } = options;
+  const real = deps.store.view();
+  checkName({ path: "stack name", value: sent.name });
+  checkNumber({ path: "timeout_ms", value: options.timeoutMs }, { min: 0, max: TIMEOUT_MAX_MS });
+  const logins = checkedCredentials(options.logins?.logins ?? [], deps.random, context);
+  const info = deploymentMetadata(deps, options, context);
+  const deployment = nextDeployment(real, { ...info, noRollback });
+  const listsObstacles = dryRun && options.listObstacles === true;
+  const draft = new Draft({
+    real,
+    listsObstacles,
+    needsUserns: deps.needsUserns,
+    ignored: options.ignore,
+    deployment,
+    clock: deps.clock,
+    signal: context.signal,
+  });
+  const specs = sent.services.map(({ spec }) => labelled(normalizeServiceSpec(spec), sent.name));
+  const deploy = { ...info, options, specs };
+  const hadExpiry = expiryOf(real, sent.name) !== undefined;
+  const expiry = plannedExpiry(real, deploy, deps.clock.now());
+  const stack = expiry === undefined ? sent : withPreviewNames(real, sent);
+  const checkOthers = (view: ReadTx): void => {
+    if (options.isTakeover !== true || expiry !== undefined)
+      checkDeployOwnership(view, draft, { isPreview: expiry !== undefined });
+    if (options.isTakeover !== true)
+      checkPlannedData(
+        view,
+        draft,
+        specs.map(({ name }) => name),
+      );
+  };
+  const changesIn = (view: ReadTx): readonly string[] => [
+    ...dataChanges(view, stack.name, specs),
+    ...endedProtection({ view, planned: draft.view }, stack.name),
+    ...routeLossesOfDeploy({ view, planned: draft.view }, stack.name),
+    ...usernsLossesOfDeploy({ view, planned: draft.view }, stack.name),
+    ...forgottenPaths(view, ({ id }) => draft.steps.some(({ step }) => isRemoval(step) && step.objectId === id)),
+  ];
+  const plan = async (): Promise<void> => {
+    await planStack(draft, stack, options);
+    // A plan shows the differences in any case, unless something irreversible comes before the deploy.
+    if (!dryRun || options.requireIdle === true) deps.checkAvailable?.(draft);
+    // A deployer may use no plugin, and is told that instead.
+    if (deps.admitStack === undefined) await checkVolumeDrivers(deps, draft, context.signal);
+  };
+  let changes: readonly WarningText[] = [];
+  if (dryRun) {
+    if (options.requireIdle === true) checkIdle(real, stack.name);
+    checkReplaces(real, options);
+    await plan();
+    changes = changesIn(real).map((text) => asWarning("deploy-asks-first", text));
+    deps.admitStack?.(real, draft);
+    checkOthers(real);
+    // The draft accepts features that the real store rejects until all managers are upgraded.
+    if (draft.rejected.size === 0)
+      for (const { step } of draft.steps) deps.store.dryRun((tx) => tx.deploymentSteps.create(step));
+  } else if (deploymentOf(real, info) === undefined) {
+    checkIdle(real, stack.name);
+    await plan();
+    const timeoutMs = options.timeoutMs || defaultTimeoutMs(draft);
+    const fingerprints = await fingerprintsOf(draft, stack);
+    const accept = (tx: WriteTx): void => {
+      // A large deployment is stored in several transactions, and another stack's may have come between them.
+      checkOthers(tx);
+      putExpiry(tx, stack.name, plannedExpiry(tx, deploy, tx.atMs));
+    };
+    await submitDeployment(
+      deps.store,
+      (tx) => {
+        checkIdle(tx, stack.name);
+        checkReplaces(tx, options);
+        deps.admitStack?.(tx, draft);
+        checkOthers(tx);
+        checkConfirmed(changesIn(tx), options.dataChanges);
+        for (const login of logins) tx.registryCredentials.create({ ...login, deploymentId: deployment.id });
+        addStackVersion(tx, draft, {
+          deployment,
+          fingerprints,
+          source: options.source,
+          isByDeployer: deps.admitStack !== undefined,
+        });
+        return { deployment: { ...deployment, timeoutMs }, steps: draft.steps };
+      },
+      accept,
+    ).catch(leaveToCaller);
+  }
+  yield {
+    steps: [],
+    obstacles: draft.obstacles?.slice(0, WARNINGS_MAX) ?? [],
+    warnings: [...changes, ...draft.warnings].slice(0, WARNINGS_MAX),
+    ...(changes.length > 0 && { dataChanges: summaryOf(changes) }),
+    ...((hadExpiry || expiry !== undefined) && { expiresMs: expiry?.lifetimeMs ?? 0 }),
+  };
+  if (dryRun)
+    for (const steps of batchesOf(plannedSteps(draft), PlannedStep)) yield { steps, warnings: [], obstacles: [] };
+}
+
+/** Also ends a deployment in progress. Throws NotFound if the stack has no objects. */
+export async function removeStack(deps: StackDeps, request: StackRequest, context: CallContext): Promise<Deployment> {
+  const { store } = deps;
+  const info = deploymentMetadata(deps, request, context);
+  const { author, id, stack } = info;
+  if (deploymentOf(store.view(), info) === undefined)
+    await submitDeployment(store, (tx) => {
+      if (request.expire === true) expireNow(tx, info);
+      const command = request.expire === true ? "stack expire" : "stack rm";
+      const keepsData = !hasExpired(expiryOf(tx, stack));
+      const losses = [
+        ...endedByStackRemoval(tx, stack),
+        ...forgottenPaths(tx, ({ spec }) => keepsData && belongsTo(spec, stack)),
+      ];
+      checkLossesConfirmed(losses, { command, confirmed: request.confirmedLosses });
+      const members = membersOf(tx, stack);
+      const other = deploymentOf(tx, { stack, requestId: "" });
+      if (other !== undefined && !hasEnded(other))
+        tx.deployments.update(withFailure(other, coded(because("stack-removed"), `${author} is removing the stack`)));
+      else if (members.length === 0 && keepsData) throw notFound(`nothing found in stack: ${stack}`);
+      const sharersOf = sharersOutside(tx, stack, writableMountsOf);
+      const steps = members.map((member, at) => {
+        const spec = keepsData ? tx.services.get(member.objectId)?.spec : undefined;
+        const specBefore = spec === undefined || isOneOff(spec) ? undefined : dataRecordOf(spec);
+        const sharedWith = sharersOf(spec);
+        return { step: newStep(id, at, { ...member, action: Action.REMOVE, specBefore, sharedWith }) };
+      });
+      return { deployment: nextDeployment(tx, { ...info, isRemoval: true }), steps };
+    });
+  return findDeployment(store.view(), info);
+}
+
+/** Rolls a deploy back. During a rollback, stops waiting and restores all remaining specs at once. */
+export async function cancelDeployment(
+  deps: StackDeps,
+  request: StackRequest,
+  context: CallContext,
+): Promise<Deployment> {
+  await deps.store.update((tx) => {
+    const deployment = deploymentOf(tx, request);
+    const reason = coded(because("cancelled"), `cancelled by ${authorOf(tx, context, deps.leaderId)}`);
+    if (deployment?.state === DeploymentState.DEPLOYING)
+      tx.deployments.update(failedDeployment({ ...deployment, noRollback: false }, reason, tx.atMs));
+    else if (deployment?.state === DeploymentState.ROLLING_BACK)
+      tx.deployments.update({ ...deployment, deadlineAtMs: 0 });
+    else throw preconditionError(`stack ${request.stack} has no deploy that can be cancelled`);
+  });
+  return findDeployment(deps.store.view(), request);
+}
+
+function deploymentMetadata(
+  { leaderId, random, store }: StackDeps,
+  { stack, requestId }: StackRequest,
+  context: CallContext,
+): Pick<Deployment, "id" | "requestId"> & Requester {
+  checkText({ path: "request_id", value: requestId }, 64);
+  const id = newId(random);
+  const byDeployer = limitedUser(context) !== undefined;
+  return { id, stack, byDeployer, requestId: requestId || id, author: authorOf(store.view(), context, leaderId) };
+}
+
+function checkIdle(view: ReadTx, stack: string): void {
+  const other = deploymentOf(view, { stack, requestId: "" });
+  if (other === undefined || hasEnded(other)) return;
+  const [what, cancel] = other.isRemoval ? ["removed", ""] : ["deployed", `, or stop it with "stack cancel ${stack}"`];
+  throw preconditionError(
+    `stack ${stack} is being ${what} by ${other.author}: wait for that with "stack wait ${stack}"${cancel}`,
+  );
+}
+
+/** Managers retry a call that Raft did not accept, but this request stream is consumed, so the client must retry. */
+function leaveToCaller(error: unknown): never {
+  throw isNotApplied(error) ? unavailable(errorText(error)) : error;
+}
+
+function defaultTimeoutMs({ real, steps, view }: Draft): number {
+  const times = steps.map(({ step }) => {
+    if (step.service === undefined) return 0;
+    const spec = normalizeServiceSpec(step.service);
+    const { healthcheck, stopGraceMs = 0 } = spec.task.container;
+    const startMs = healthcheck?.startPeriodMs ?? 0;
+    if (step.action === Action.CREATE) return startMs;
+    const { parallelism, delayMs, monitorMs } = updatePlanOf(spec.update);
+    const current = view.services.get(step.objectId);
+    const replicas = replicasOf(withScaledCount(spec, current?.spec));
+    const batches = Math.max(1, Math.ceil((replicas ?? view.nodes.count()) / parallelism));
+    const drainMs = current === undefined ? 0 : routedDrainMs({ spec, previousSpec: current.spec });
+    // The second half of the tasks, and a service that takes over this one's data, each wait for a monitoring period.
+    const handsOver = without(writesOf(real.services.get(step.objectId)?.spec), writesOf(spec)).length > 0;
+    const monitoredMs = (Number(batches > 1) + Number(handsOver)) * monitorMs;
+    return monitoredMs + batches * (drainMs + stopGraceMs + startMs) + (batches - 1) * (delayMs + BATCH_MS);
+  });
+  return Math.min(
+    TIMEOUT_MAX_MS,
+    times.reduce((sum, ms) => sum + ms, DEPLOY_TIMEOUT_MS),
+  );
+}
+
+function plannedSteps({ steps }: Draft): readonly PlannedStep[] {
+  return steps.map(({ step: { kind, action, name, after }, differences = [] }) => ({
+    kind,
+    action,
+    name,
+    differences,
+    after: after.map((position) => steps[position]?.step.name ?? ""),
+  }));
+}

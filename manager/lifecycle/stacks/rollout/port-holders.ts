@@ -1,0 +1,63 @@
+// Pruning is final and comes last, but a pruned service may be the program that has a port. Such a service is removed
+// ahead of the others, and returns if the deploy fails.
+
+import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { HOST_DRIVER } from "../../../../proto/model/network/driver.ts";
+import { isIngressPort } from "../../../../proto/model/network/port.ts";
+import {
+  Action,
+  DeploymentState,
+  type NormalizedDeployment,
+  type NormalizedStep,
+  StepState,
+} from "../../../../proto/model/service/stack.ts";
+import { applyStep } from "../apply.ts";
+import { restoreService } from "../write-service.ts";
+import { liveService } from "../../../persistence/store/lookups.ts";
+import type { ReadTx } from "../../../persistence/store/tx.ts";
+import { type Turn, attempt, currentStep, write } from "./turn.ts";
+
+/**
+ * Whether the step prunes a service that may have a port of another. A service gives up a published port to the step
+ * that needs it, so only the tasks of one that has been changed can still have it, in host mode.
+ */
+export function prunesPortHolder(tx: ReadTx, { action, objectId, specBefore }: NormalizedStep): boolean {
+  const spec = action === Action.REMOVE ? liveService(tx, objectId)?.spec : undefined;
+  if (spec === undefined) return false;
+  const isHost = (target: string): boolean => (tx.networks.get(target)?.spec.driver ?? target) === HOST_DRIVER;
+  return (
+    spec.task.networks.some(({ target }) => isHost(target)) || !(specBefore?.endpoint?.ports ?? []).every(isIngressPort)
+  );
+}
+
+/** Returns whether it removed any. */
+export function removePortHolders(turn: Turn, steps: readonly NormalizedStep[]): boolean {
+  const failures = steps
+    .filter((step) => prunesPortHolder(turn.tx, step))
+    .map((step) => attempt(turn, () => applyStep(turn, { ...currentStep(turn, step), action: Action.REMOVE_FIRST })));
+  return failures.includes(undefined);
+}
+
+/** Stores a rollout's failure. If no rollback follows to restore the port holders, they return in the same write. */
+export function failRollout(turn: Turn, failed: NormalizedDeployment): void {
+  const steps = failed.state === DeploymentState.FAILED ? turn.steps() : [];
+  // A removal that was planned to come first has a step that waits for it and replaces its service.
+  const awaited = new Set(steps.flatMap(({ after }) => after));
+  const holders = steps.filter(({ action, position }) => action === Action.REMOVE_FIRST && !awaited.has(position));
+  write(turn, () => {
+    for (const step of holders) bringBack({ ...turn, deployment: failed }, step);
+    turn.tx.deployments.update(failed);
+  });
+}
+
+function bringBack(turn: Turn, step: NormalizedStep): void {
+  const { tx } = turn;
+  try {
+    tx.nested(() =>
+      tx.deploymentSteps.update({ ...step, objectId: restoreService(turn, step), state: StepState.UNDONE }),
+    );
+  } catch (error) {
+    // A change that stays has taken its port or route, and so has replaced it.
+    if (!isSwarmError(error)) throw error;
+  }
+}

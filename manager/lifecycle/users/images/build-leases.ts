@@ -1,0 +1,31 @@
+// Counts each deployer's running builds over all managers, in the leader's memory.
+
+import type { Clock } from "../../../../proto/base/clock.ts";
+import { type BuildSlotRequest, BuildSlotRequest_State as State } from "../../../../proto/gen/blobs.ts";
+
+/** Managers renew every second. */
+const LEASE_MS = 10_000;
+
+export class BuildLeases {
+  readonly #clock: Clock;
+  readonly #startMs: number;
+  /** By build ID. */
+  readonly #leases = new Map<string, { readonly userId: string; readonly endMs: number }>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#startMs = clock.monotonicMs();
+  }
+
+  /** Returns whether the build has a slot. */
+  update({ buildId, limit, state, userId }: BuildSlotRequest): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [id, { endMs }] of this.#leases) if (id === buildId || endMs <= nowMs) this.#leases.delete(id);
+    // The builds that this one waits for may not have reached a new leader yet.
+    if (state === State.ENDED || (state === State.WAITING && nowMs < this.#startMs + LEASE_MS)) return false;
+    const others = [...this.#leases.values()].filter((each) => each.userId === userId);
+    if (state !== State.RUNNING && others.length >= limit) return false;
+    this.#leases.set(buildId, { userId, endMs: nowMs + LEASE_MS });
+    return true;
+  }
+}

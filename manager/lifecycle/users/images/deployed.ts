@@ -1,0 +1,42 @@
+// The services of a deployer's stacks, and the images that they have been given, by the deployer or by an admin.
+
+import { type ServiceImage, imagesOf } from "../../../../proto/model/image/mounted-images.ts";
+import { tagOfImage, repositoryOfImage } from "../../../../proto/model/image/reference.ts";
+import { imageDigestOf } from "../../../../proto/model/image/service-image.ts";
+import type { NormalizedService } from "../../../../proto/model/objects.ts";
+import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
+import { specsOf } from "../../../../proto/model/service/working-spec.ts";
+import { ownsStack } from "../../../../proto/model/users/permissions.ts";
+import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
+import type { ReadTx } from "../../../persistence/store/tx.ts";
+
+export function ownServices(view: ReadTx, user: NormalizedUser): readonly NormalizedService[] {
+  return view.services.all().filter(({ spec }) => ownsStack(user, spec.labels[STACK_LABEL]));
+}
+
+/** The tag in an image's name, "web:1". A name with only a digest counts as "latest", and an ID stands for itself. */
+export function nameOf(image: string): string {
+  return tagOfImage(image.split("@", 1).join("")) ?? image;
+}
+
+/** Whether one of the user's services runs this image or can roll back to it. */
+export function isDeployed(view: ReadTx, user: NormalizedUser, wanted: ServiceImage): boolean {
+  const digest = imageDigestOf(wanted);
+  const isSame = (other: ServiceImage): boolean =>
+    imageDigestOf(other) === digest && nameOf(other.image) === nameOf(wanted.image);
+  return ownServices(view, user).some((service) =>
+    [...specsOf(service), ...view.revisions.byService(service.id).map(({ spec }) => spec)].some(({ task }) =>
+      imagesOf(task.container).some(isSame),
+    ),
+  );
+}
+
+/** The digest that the user's services last got from this image's repository. */
+export function deployedDigest(view: ReadTx, user: NormalizedUser, image: string): string | undefined {
+  const latest = ownServices(view, user)
+    .toSorted((a, b) => b.meta.version - a.meta.version)
+    .flatMap(({ spec }) => imagesOf(spec.task.container))
+    // The digest of project files is not verified.
+    .find((each) => each.files === undefined && repositoryOfImage(each.image) === repositoryOfImage(image));
+  return latest && imageDigestOf(latest);
+}

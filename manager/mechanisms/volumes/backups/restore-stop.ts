@@ -1,0 +1,42 @@
+// `volume restore --stop`. The tasks are replaced by ones that wait for the restore. No service changes, so however the
+// restore ends, there is nothing to put back.
+
+import { hasSucceeded } from "../jobs.ts";
+import { seedOf } from "../../../../proto/model/volume/jobs.ts";
+import { VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
+import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
+import { nodeName } from "../../../../proto/model/node.ts";
+import type { NormalizedTask } from "../../../../proto/model/objects.ts";
+import { restoreHoldOf } from "../../../../proto/model/restore.ts";
+import type { NormalizedVolumeRestore } from "../../../../proto/model/volume/objects.ts";
+import type { WriteTx } from "../../../persistence/store/tx.ts";
+import { whyHeldBack } from "./restore-download.ts";
+import { unreservedNodes } from "./restore-reservations.ts";
+import { groupOf, tasksInTheWay } from "./restores.ts";
+
+/** Nothing is stopped for a restore that a standalone container is about to fail, or that waits for a backup or report. */
+export function tasksToStop(tx: WriteTx): readonly NormalizedTask[] {
+  const isClear = (restore: NormalizedVolumeRestore): boolean =>
+    restore.error === "" &&
+    !isStagingSeed(tx, restore) &&
+    unreservedNodes(tx, restore).length === 0 &&
+    whyHeldBack(tx, restore) === undefined;
+  return tx.volumeRestores
+    .all()
+    .filter((restore) => restore.stop && restore.phase === Phase.DOWNLOADING && groupOf(tx, restore).every(isClear))
+    .flatMap((restore) => tasksInTheWay(tx, restore));
+}
+
+/** Unlike a backup, a seed usually replaces data that works, so the tasks run until it is ready. */
+function isStagingSeed(tx: WriteTx, { id }: NormalizedVolumeRestore): boolean {
+  return tx.volumeJobs.byOwner(id).some((job) => seedOf(job) !== undefined && !hasSucceeded(job));
+}
+
+/** Says why the task could not be stopped and started again. */
+export function whyNotStoppable(tx: WriteTx, task: NormalizedTask): string | undefined {
+  if (restoreHoldOf(tx) !== undefined) return 'apply the restored state first, with "tsswarm system restore --apply"';
+  const node = tx.nodes.get(task.nodeId);
+  if (node === undefined || node.spec.availability === NodeSpec_Availability.ACTIVE) return undefined;
+  const host = nodeName(node);
+  return `it could not start on ${host} again, so run "tsswarm node update --availability active ${host}" first, or stop its service`;
+}

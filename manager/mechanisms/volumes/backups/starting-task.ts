@@ -1,0 +1,36 @@
+// Postpones a scheduled backup that would fail only because the volume's task is still starting.
+
+import type { UnixMs } from "../../../../proto/base/clock.ts";
+import type { BackupState } from "../../../../proto/gen/backups.ts";
+import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
+import { mountedBy } from "../../../../proto/model/volume/storage.ts";
+import type { ReadTx } from "../../../persistence/store/tx.ts";
+import { preCommandOf } from "./pre-command.ts";
+import { sourceOf } from "./source.ts";
+import { ownersOf } from "./users.ts";
+
+const WAIT_MS_MAX = 30 * 60_000;
+/** Observing tasks instead would run the backup pass at every change of one. */
+const POLL_MS = 5_000;
+
+/** Returns when to check again, or undefined if the backup should start. `state` is as if it had started. */
+export function postponedUntilMs(tx: ReadTx, state: BackupState, now: UnixMs): UnixMs | undefined {
+  const { dueAtMs, volume } = state;
+  if (volume === "" || now >= dueAtMs + WAIT_MS_MAX || !needsTask(tx, state)) return undefined;
+  const isStarting = ownersOf(tx, volume)
+    .flatMap(({ service }) => tx.tasks.byService(service.id))
+    .some(
+      (task) =>
+        wantsToRun(task.desiredState) && task.status.state < TaskState.RUNNING && mountedBy(task).includes(volume),
+    );
+  return isStarting ? now + POLL_MS : undefined;
+}
+
+function needsTask(tx: ReadTx, state: BackupState): boolean {
+  const source = sourceOf(tx, state);
+  // A home that has vanished keeps its record.
+  if (source.kind !== "ready") return tx.volumes.byName(state.volume).length === 0;
+  const { copy } = source;
+  // A home is recorded when its task is assigned, before the node creates the volume.
+  return !(copy.reported || copy.hasData) || "error" in preCommandOf(tx, state, copy);
+}

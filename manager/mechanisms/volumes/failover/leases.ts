@@ -1,0 +1,55 @@
+// Arms and disarms a volume's lease at its home's request.
+// Invariant: a lease is created, armed and removed in that order, and its ID is never reused. So a late or repeated
+// request cannot arm a lease that its home has given up.
+
+import { preconditionError, unavailable } from "../../../../proto/base/errors.ts";
+import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
+import type { DisarmVolumeLeaseResponse, VolumeJob, VolumeLeaseRequest } from "../../../../proto/gen/volume-jobs.ts";
+import { isDown, nodeName } from "../../../../proto/model/node.ts";
+import { withCause } from "../../../../proto/model/users/hidden.ts";
+import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
+import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
+import { copyId } from "../copies.ts";
+import { isOutdated } from "../epochs/blocked.ts";
+
+const REASON_LENGTH_MAX = 500;
+
+/** The problem of a volume that lacks only an armed lease. `cause` is a node's text, or empty. */
+export function notArmed(cause: string): string {
+  const summary = "it is waiting for a lease from its standby";
+  return cause === "" ? summary : withCause(summary, cause);
+}
+
+export function isLease({ work }: VolumeJob): boolean {
+  return work?.$case === "lease";
+}
+
+/** A home has at most one. */
+export function leaseOf(tx: ReadTx, home: { readonly id: string }): NormalizedVolumeJob | undefined {
+  return tx.volumeJobs.byOwner(home.id).find(isLease);
+}
+
+export function armLease(tx: WriteTx, nodeId: string, { leaseId, volume: name }: VolumeLeaseRequest): void {
+  const lease = leaseOf(tx, { id: copyId({ name, nodeId }) });
+  if (lease?.id !== leaseId) throw preconditionError("the leader has ended the lease");
+  tx.volumeJobs.update({ ...lease, armed: true });
+}
+
+export function disarmLease(tx: WriteTx, nodeId: string, request: VolumeLeaseRequest): DisarmVolumeLeaseResponse {
+  const { leaseId, planned, standbyNodeId, volume: name } = request;
+  // A restored state may lack a failover, which the epochs of the two copies then reveal.
+  for (const node of [nodeId, standbyNodeId].flatMap((id) => tx.nodes.get(id) ?? []))
+    if (node.volumesUnreported && !isDown(node))
+      throw unavailable(`the restored cluster is waiting for a volume report from ${nodeName(node)}`);
+  const id = copyId({ name, nodeId });
+  if (leaseOf(tx, { id })?.id === leaseId) tx.volumeJobs.remove(leaseId);
+  const copy = tx.volumes.get(id);
+  if (copy === undefined || isOutdated(tx, copy)) return { replaced: copy !== undefined };
+  const { protection } = copy;
+  const ends = protection?.problem === "" && leaseOf(tx, copy) === undefined;
+  const disarmReason = sanitizeLine(request.reason.slice(0, REASON_LENGTH_MAX)).toWellFormed();
+  const change = { problem: notArmed(disarmReason), disarmReason, sinceMs: tx.atMs, lost: !planned };
+  // It is written even if unchanged, because only a commit proves that no later leader has promoted the standby.
+  tx.volumes.update({ ...copy, protection: ends ? { ...protection, ...change } : protection });
+  return { replaced: false };
+}

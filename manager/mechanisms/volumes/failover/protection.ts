@@ -1,0 +1,75 @@
+// Computes the lease that a home should have, and the status that lists, alerts and metrics show for it. Read-only.
+
+import type { UnixMs } from "../../../../proto/base/clock.ts";
+import { equalValues } from "../../../../proto/base/equal.ts";
+import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
+import type { VolumeProtection } from "../../../../proto/gen/volumes.ts";
+import { isDown, nodeName } from "../../../../proto/model/node.ts";
+import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
+import { epochOf } from "../../../../proto/model/volume/epoch.ts";
+import { isFinished } from "../../../../proto/model/volume/jobs.ts";
+import { FAILOVER_AFTER_DAEMON_MS, FAILOVER_AFTER_MS } from "../../../../proto/model/volume/lease.ts";
+import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
+import type { ReadTx } from "../../../persistence/store/tx.ts";
+import { operationOn, restoreOrActivationOn } from "../epochs/busy.ts";
+import { whyWritersUnknown } from "../epochs/conflicts.ts";
+import { desiredOptionsOf } from "../replicas/desired.ts";
+import type { DesiredJob } from "../replicas/jobs.ts";
+import { leaseOf, notArmed } from "./leases.ts";
+import { standbyFor } from "./standby.ts";
+
+export interface Plan {
+  readonly protection?: VolumeProtection;
+  /** The stored lease, if it stays. */
+  readonly kept?: NormalizedVolumeJob | undefined;
+  readonly created?: DesiredJob | undefined;
+}
+
+export interface Times {
+  readonly now: UnixMs;
+  /** A node that an earlier leader marked as down gets time to find this one. */
+  readonly leadsSince: UnixMs;
+}
+
+export function planProtection(tx: ReadTx, home: NormalizedVolumeCopy, times: Times): Plan {
+  const desiredMs = desiredOptionsOf(tx, home)?.maxLossMs;
+  if (desiredMs === undefined) return {};
+  const node = tx.nodes.get(home.nodeId);
+  const shuttingDown = node?.description.shuttingDown === true;
+  const choice = standbyFor(tx, home);
+  const standby = typeof choice === "string" ? undefined : choice;
+  const lease = leaseOf(tx, home);
+  // An absent home cannot arm another lease, so this one stays whatever happens to the standby or the option's value.
+  const isAbsent = node !== undefined && node.status.state !== NodeStatus_State.READY && !shuttingDown;
+  const maxLossMs = isAbsent && lease?.work?.$case === "lease" ? lease.work.value.maxLossMs : desiredMs;
+  const work = { $case: "lease", value: { epoch: epochOf(home), maxLossMs } } as const;
+  const isSame = lease !== undefined && equalValues(lease.work, work);
+  const kept = isSame && !isFinished(lease) && (isAbsent || lease.nodeId === standby?.id) ? lease : undefined;
+  const delay = whyWritersUnknown(tx) ?? restoreOrActivationOn(tx, home.name)?.message;
+  const before = home.protection;
+  const disarmReason = kept?.armed === true ? "" : (before?.disarmReason ?? "");
+  const unarmed = kept?.armed === true ? "" : notArmed(kept?.status.error || disarmReason);
+  const problem = typeof choice === "string" ? choice : (delay ?? unarmed);
+  const isStopping = shuttingDown || tx.nodes.get(lease?.nodeId ?? "")?.description.shuttingDown === true;
+  const isPlanned = isStopping || !isSame || operationOn(tx, home.name) !== undefined;
+  const isUnchanged = before !== undefined && (before.problem === "") === (problem === "");
+  const protection = {
+    maxLossMs,
+    problem,
+    standbyNodeId: standby?.id ?? "",
+    standbyHostname: standby === undefined ? "" : nodeName(standby),
+    sinceMs: isUnchanged ? before.sinceMs : times.now,
+    lost: isUnchanged ? before.lost : problem !== "" && !isPlanned,
+    failoverAtMs: problem === "" && node !== undefined && isDown(node) ? failoverTime(node, times) : undefined,
+    shuttingDown,
+    disarmReason,
+  };
+  if (kept !== undefined || standby === undefined) return { protection, kept };
+  const created = { volume: home.name, ownerId: home.id, nodeId: standby.id, peerNodeId: home.nodeId, work };
+  return { protection, created };
+}
+
+function failoverTime({ status: { downAtMs = 0, hostAnswers } }: NormalizedNode, { leadsSince }: Times): UnixMs {
+  const waitMs = hostAnswers === true ? FAILOVER_AFTER_DAEMON_MS : FAILOVER_AFTER_MS;
+  return Math.max(downAtMs + waitMs, leadsSince + FAILOVER_AFTER_MS);
+}

@@ -1,0 +1,73 @@
+// Computes the replicate and resize jobs that a sized volume should have. Read-only.
+
+import type { UnixMs } from "../../../../proto/base/clock.ts";
+import type { VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
+import { VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
+import { isDown } from "../../../../proto/model/node.ts";
+import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
+import { epochOf, lineageOf } from "../../../../proto/model/volume/epoch.ts";
+import { isPrimary } from "../../../../proto/model/volume/replica-health.ts";
+import type { SizedOptions } from "../../../../proto/model/volume/sized.ts";
+import type { ReadTx } from "../../../persistence/store/tx.ts";
+import { isAdmitted } from "../admission.ts";
+import { isHome } from "../copies.ts";
+import { whyBlocked } from "../epochs/blocked.ts";
+import { operationOn } from "../epochs/busy.ts";
+import { VolumeNames } from "../names.ts";
+import { desiredOptionsOf, mountsWithoutHome } from "./desired.ts";
+import { placeReplicas } from "./placement.ts";
+
+export type DesiredJob = Pick<VolumeJob, "nodeId" | "ownerId" | "peerNodeId" | "volume"> & {
+  readonly work: NonNullable<VolumeJob["work"]>;
+};
+
+export interface Source {
+  readonly home: NormalizedVolumeCopy;
+  readonly options: SizedOptions;
+}
+
+export function isReplicaJob({ work }: VolumeJob): boolean {
+  return work?.$case === "replicate" || work?.$case === "resize";
+}
+
+/** The usable sized copies of that name from which replicas are taken. */
+export function sourcesOf(tx: ReadTx, name: string): readonly Source[] {
+  return tx.volumes.byName(name).flatMap((home) => {
+    const node = tx.nodes.get(home.nodeId);
+    if (node === undefined || !isPrimary(home) || (home.disk?.capacityBytes ?? 0) === 0) return [];
+    const options = whyBlocked(tx, home) === undefined ? desiredOptionsOf(tx, home) : undefined;
+    if (options === undefined) return [];
+    // A replica would keep such a service's tasks off its node.
+    const isPerNode =
+      !isHome(home) &&
+      new VolumeNames(tx, (service) => (isAdmitted(tx, service, home) ? mountsWithoutHome(service) : [])).on(node)(name)
+        .length > 0;
+    return [{ home, options: isPerNode ? { ...options, replicas: 1 } : options }];
+  });
+}
+
+export function desiredJobs(
+  tx: ReadTx,
+  { home, options }: Source,
+  now: UnixMs,
+): { readonly jobs: readonly DesiredJob[]; readonly recheckAtMs: UnixMs } {
+  const { capacityBytes, replicaIntervalMs: intervalMs } = options;
+  const own = { volume: home.name, ownerId: home.id };
+  const isLost = home.missing || isDown(tx.nodes.get(home.nodeId));
+  const grows = !isLost && capacityBytes > (home.disk?.capacityBytes ?? 0) && operationOn(tx, home.name) === undefined;
+  const resize: DesiredJob[] = grows
+    ? [{ ...own, nodeId: home.nodeId, peerNodeId: "", work: { $case: "resize", value: { capacityBytes } } }]
+    : [];
+  if (lineageOf(home) === "") return { jobs: resize, recheckAtMs: Infinity };
+  const jobs = tx.volumeJobs.byOwner(home.id).filter(({ work }) => work?.$case === "replicate");
+  const moveTargetId = tx.volumeMoves
+    .bySource(home.nodeId)
+    .find(
+      ({ phase, volumes }) =>
+        phase > VolumeMove_Phase.PREPARING && phase < VolumeMove_Phase.STARTING && volumes.includes(home.name),
+    )?.targetNodeId;
+  const { nodeIds, recheckAtMs } = placeReplicas(tx, { home, options, jobs, moveTargetId }, now);
+  const work = { $case: "replicate", value: { lineage: lineageOf(home), epoch: epochOf(home), intervalMs } } as const;
+  const replicate = nodeIds.map((nodeId) => ({ ...own, nodeId, peerNodeId: home.nodeId, work }));
+  return { jobs: [...resize, ...replicate], recheckAtMs };
+}

@@ -1,0 +1,78 @@
+// Lists the images that the cluster needs: those in each service's current, previous and last working spec, even
+// without tasks, and those that a running stack deployment will use or may roll back to. Nodes remove project
+// files by themselves, so those of every revision count too.
+
+import { seedOf } from "../../../proto/model/volume/jobs.ts";
+import type { HeldImage, NeededImage } from "../../../proto/gen/blobs.ts";
+import { Maintenance_State } from "../../../proto/gen/maintenance.ts";
+import type { Mount, ServiceSpec } from "../../../proto/gen/specs.ts";
+import { imagesOf, seedImageOf } from "../../../proto/model/image/mounted-images.ts";
+import { type ImageNeed, matchNeeds } from "../../../proto/model/image/needs.ts";
+import type { NormalizedService } from "../../../proto/model/objects.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { maintenanceOf } from "../../../proto/model/maintenance/state.ts";
+import { activeDeploymentSteps } from "./lookups.ts";
+import type { ReadTx } from "./tx.ts";
+import { isBoundFile } from "../../../proto/model/volume/bound-file.ts";
+
+/** A seed up to this size is retained, so that a lost volume can start again without `tsswarm up`. */
+const RETAINED_SEED_BYTES_MAX = 16 * 2 ** 20;
+
+export function* imageNeeds(
+  view: ReadTx,
+  services: readonly NormalizedService[] = view.services.all(),
+): Generator<ImageNeed, void, undefined> {
+  for (const { id, pendingDelete, previousSpec, spec, workingSpec } of services) {
+    if (pendingDelete) continue;
+    yield* needsOf(view, { current: spec, earlier: previousSpec });
+    yield* needsOf(view, { current: undefined, earlier: workingSpec });
+    for (const revision of view.revisions.byService(id))
+      yield* needsOf(view, { current: undefined, earlier: revision.spec }).filter(({ container }) => container.files);
+  }
+  for (const { service, specBefore, specInterrupted } of activeDeploymentSteps(view)) {
+    yield* needsOf(view, { current: service, earlier: specBefore });
+    yield* needsOf(view, { current: undefined, earlier: specInterrupted });
+  }
+  for (const job of view.volumeJobs.all()) {
+    const seed = seedOf(job);
+    if (seed) yield { service: job.volume, stack: seed.files?.stack, container: seedImageOf(seed), forRollback: false };
+  }
+}
+
+export function neededAmong(view: ReadTx, images: readonly HeldImage[]): readonly NeededImage[] {
+  const maintenance = maintenanceOf(view);
+  const packages = maintenance?.state === Maintenance_State.RUNNING ? (maintenance.upgrade?.packages ?? []) : [];
+  const forUpgrade = images
+    .filter(({ id }) => packages.some(({ imageId }) => imageId === id))
+    .map(({ id, tags }): NeededImage => ({ id, service: "", image: tags[0] ?? id, digest: "", forRollback: false }));
+  return [...matchNeeds(imageNeeds(view), images), ...forUpgrade];
+}
+
+function* needsOf(
+  view: ReadTx,
+  specs: {
+    readonly current: ServiceSpec | undefined;
+    readonly earlier: ServiceSpec | undefined;
+  },
+): Generator<ImageNeed, void, undefined> {
+  for (const [spec, forRollback] of [
+    [specs.current, false],
+    [specs.earlier, true],
+  ] as const) {
+    const container = spec?.task?.container;
+    if (spec === undefined || container === undefined) continue;
+    const mounts = container.mounts.filter((mount) => isBoundFile(mount) || !hasSpentSeed(view, mount));
+    for (const image of imagesOf({ ...container, mounts }))
+      yield { service: spec.name, stack: spec.labels[STACK_LABEL], container: image, forRollback };
+  }
+}
+
+/** Whether a large seed has filled the only copy that its volume will have. */
+function hasSpentSeed(view: ReadTx, { source, volumeSeed, volumeSingleCopy }: Mount): boolean {
+  if (volumeSingleCopy !== true || (volumeSeed?.files?.sizeBytes ?? 0) <= RETAINED_SEED_BYTES_MAX) return false;
+  return view.volumes
+    .byName(source)
+    .some(
+      ({ directory, hasData, homeOf, missing }) => directory !== undefined && hasData && homeOf.length > 0 && !missing,
+    );
+}

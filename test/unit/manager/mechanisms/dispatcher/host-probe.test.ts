@@ -1,0 +1,22 @@
+// Tests how a host behind NAT is probed. The loopback address stands in for the router.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { tcpHostProbe } from "../../../../../manager/mechanisms/dispatcher/liveness/host-probe.ts";
+import { systemClock } from "../../../../../proto/base/clock.ts";
+
+test("a host behind NAT is probed through the tunnel, or else at its router's address", async () => {
+  const tunnel = new Map([
+    ["alive", true],
+    ["dead", false],
+  ]);
+  const probe = tcpHostProbe(systemClock, (nodeId) => {
+    const answers = tunnel.get(nodeId);
+    return answers === undefined ? undefined : Promise.resolve(answers);
+  });
+  const ask = (nodeId: string): Promise<string> =>
+    probe("127.0.0.1", { timeoutMs: 20_000, signal: AbortSignal.timeout(30_000), behindNat: { nodeId } });
+  assert.equal(await ask("alive"), "answered");
+  assert.equal(await ask("dead"), "silent");
+  assert.equal(await ask("no tunnel"), "answered");
+});
