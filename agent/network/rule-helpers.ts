@@ -52,7 +52,10 @@ export const UNSOLICITED: readonly Expression[] = [
 ];
 /** Matches everything but related packets, such as ICMP errors about a tracked connection. */
 export const UNRELATED: readonly Expression[] = noBit(CT.STATE, STATE.RELATED);
-/** Matches packets whose source address is not routed through the interface that they arrived on. */
+/**
+ * Matches packets whose source address is not routed through the interface that they arrived on. `rp_filter` would not
+ * do, because it is the administrator's setting and has no IPv6 equivalent.
+ */
 export const WRONG_INTERFACE: readonly Expression[] = [statements.fibReversePath(R.A), compare(R.A, ZERO)];
 
 function anyBit(conntrackKey: number, bits: number): readonly Expression[] {

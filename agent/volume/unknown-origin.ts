@@ -1,6 +1,7 @@
 // Judges whether a running task's image may have filled a volume that has no record of it. A file keeps its time from the image, so
 // one that a task wrote is younger than the volume. An image's own times may be any age, so its layers must also have
-// been on this node before the volume.
+// been on this node before the volume. The task's image cannot simply be assumed, because release 0.4.0 ran new images
+// on old files.
 
 import { lstat, realpath } from "node:fs/promises";
 import { join, posix } from "node:path";

@@ -1,6 +1,7 @@
 // Lets our traffic through the host's firewall. A drop in any base chain is final, so we insert accept rules into every
 // forward chain that drops by default, and identify them by their comment. They go at the top, but below the jumps to
 // DOCKER-USER and Docker's other chains. Tables that another process owns are left unchanged.
+// At the end of a chain they would never be reached, because firewalld's zones and ufw's reject chain do not return.
 
 import { type NetworkWorker, expressions, nftables } from "../../../native/index.ts";
 import { isDockerJump } from "../host/docker-chains.ts";

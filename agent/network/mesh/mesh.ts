@@ -84,7 +84,10 @@ export class Mesh implements NetworkComponent {
   /** Whether the kernel may still have a mesh that a previous daemon built. */
   #mayBeInherited = true;
   #warnedOfSctp = false;
-  /** If set, the mesh is never built, and only the tasks that need it fail. */
+  /**
+   * If set, the mesh is never built, and only the tasks that need it fail. A component that kept failing would keep the
+   * node from ever acknowledging a table.
+   */
   #lacksEgressHook = false;
 
   constructor(options: MeshOptions) {

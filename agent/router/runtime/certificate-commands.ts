@@ -16,7 +16,7 @@ export function addCertificate(worker: Worker, file: CertificateFile): Promise<s
   ]);
 }
 
-/** Takes only a certificate that HAProxy has accepted before. */
+/** Updates it in place, because HAProxy cannot remove it. Takes only a certificate that HAProxy has accepted before. */
 export async function setDefaultCertificate(worker: Worker, pem: string): Promise<void> {
   const file = { ...DEFAULT_CERTIFICATE, pem };
   const reason = await runSteps(worker, file, contentSteps(file));

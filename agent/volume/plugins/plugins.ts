@@ -18,7 +18,10 @@ const GLANCE_MS_MAX = 500;
 const LIST_PERIOD_MS = 60_000;
 /** As in Docker. */
 const CALL_MS_MAX = 120_000;
-/** How long a plugin that has stopped responding counts as restarting. */
+/**
+ * How long a plugin that has stopped responding counts as restarting. It stays in the node's description meanwhile,
+ * because every change of the description opens a new session.
+ */
 const RESTART_MS_MAX = 60_000;
 const RETRY_MS = 500;
 const HANGS = "the plugin does not respond";

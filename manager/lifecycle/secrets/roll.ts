@@ -1,5 +1,5 @@
 // Writes a new version of a secret or config into the specs of the services that `set` recorded. Their tasks are then
-// replaced as after any update.
+// replaced as after any update. `set` only records the services, because they may not fit in one transaction.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import type { NormalizedFile, NormalizedService } from "../../../proto/model/objects.ts";
