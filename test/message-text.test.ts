@@ -29,7 +29,7 @@ const FOREIGN: Readonly<Record<string, string>> = {
 const EDITING: readonly string[] = [
   "agent/image/provide.ts",
   "agent/network/gate/port-gate.ts",
-  "deploy/cli/node/add/join.ts",
+  "deploy/client/operations/node/add/join.ts",
   "deploy/dashboard/server/views/services/update.ts",
   "deploy/dashboard/server/views/timeline/describe.ts",
   "deploy/dashboard/web/actions/plan.tsx",

@@ -13,7 +13,7 @@ import { FORMAT_HELP, addSwitch, collect, filterOption, filtersOf } from "../opt
 import { forEachRef } from "../refs.ts";
 import { type TaskListOptions, printTasks } from "../service/tasks.ts";
 import { addStats } from "../stats/flags.ts";
-import { type AddOptions, addFlags } from "./add/options.ts";
+import { type AddOptions, addFlags } from "./add-options.ts";
 import { drain } from "./drain.ts";
 import { listNodes } from "./ls.ts";
 import { prettyNode } from "./pretty.ts";
@@ -40,9 +40,7 @@ export function addNode(command: Command, context: Context, words?: readonly str
       "<[user@]host>",
       "The host, also as ssh://user@host:port. The user is root, or has sudo without a password.",
     )
-    .action(async (host: string, options: AddOptions) =>
-      (await import("./add/add.ts")).addHost(context, host, options),
-    );
+    .action(async (host: string, options: AddOptions) => (await import("./add.ts")).addHost(context, host, options));
 
   addStats(command, context, "node");
 

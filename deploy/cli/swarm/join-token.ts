@@ -8,7 +8,7 @@ import { HIDDEN } from "../../../proto/model/users/hidden.ts";
 import { changeCluster } from "../../client/operations/swarm/change.ts";
 import { type Context, print } from "../context.ts";
 import { collect, labelsOf, parseIntegerFlag } from "../options.ts";
-import { createJoinToken } from "./stored-tokens.ts";
+import { createJoinToken } from "../../client/operations/swarm/join-token.ts";
 
 type Role = "worker" | "manager";
 

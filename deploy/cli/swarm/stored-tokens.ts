@@ -1,7 +1,6 @@
-// Stored join tokens in the CLI: creating one, and `tsswarm swarm token`, which lists and revokes them.
+// `tsswarm swarm token`: lists and revokes stored join tokens.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
 import { printUtc } from "../../../proto/base/timestamp.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
 import { joinTokenState } from "../../../proto/model/stored-join-token.ts";
@@ -11,14 +10,6 @@ import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { FORMAT_HELP } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 
-export interface JoinTokenLimits {
-  readonly role: "worker" | "manager";
-  readonly lifetimeMs: number;
-  /** Any number if absent. */
-  readonly uses?: number | undefined;
-  readonly labels?: Readonly<Record<string, string>>;
-}
-
 const COLUMNS: Columns = [
   ["ID", "ID"],
   ["ROLE", "Role"],
@@ -27,20 +18,6 @@ const COLUMNS: Columns = [
   ["EXPIRES", "ExpiresAt"],
   ["LABELS", "Labels"],
 ];
-
-/** Returns the token's text, and the ID for `revokeJoinToken`. Throws FailedPrecondition if a manager is too old. */
-export async function createJoinToken(
-  context: Context,
-  limits: JoinTokenLimits,
-): Promise<{ readonly id: string; readonly token: string; readonly expiresAtMs: number }> {
-  const { labels = {}, lifetimeMs, uses = 0 } = limits;
-  const role = limits.role === "manager" ? NodeRole.MANAGER : NodeRole.WORKER;
-  const control = await context.control();
-  const request = { role, lifetimeMs, usesMax: uses, labels };
-  const { stored, token } = await control.createJoinToken(request, { signal: context.signal });
-  if (stored === undefined) throw new SwarmError("Internal", "the manager did not store the join token");
-  return { id: stored.id, token, expiresAtMs: stored.expiresAtMs };
-}
 
 export function addTokenCommands(swarm: Command, context: Context): void {
   const command = swarm.command("token").description("List and revoke temporary join tokens");

@@ -7,7 +7,7 @@ import { labeled, reworded } from "../../../proto/base/warning.ts";
 import type { BackupChunk } from "../../../proto/gen/local.ts";
 import { type Context, print, warn } from "../context.ts";
 import { pipeBackup, writeBackup } from "./backup-file.ts";
-import { readPassphrase } from "./backup-secrets.ts";
+import { readPassphrase } from "./passphrase.ts";
 
 interface BackupFlags {
   readonly output: string;

@@ -1,17 +1,15 @@
-// `tsswarm system restore --from`: lists a backup repository, or fetches the cluster's state from it.
+// The flag --from of `system restore` and `system recover`: reads a repository's settings, and lists its backups.
 
 import { invalid } from "../../../proto/base/errors.ts";
 import { printUtc } from "../../../proto/base/timestamp.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import { labeled, reworded } from "../../../proto/base/warning.ts";
-import type { RepositoryRequest, RestoreHeader, RestoreUpload } from "../../../proto/gen/local.ts";
+import type { RepositoryRequest } from "../../../proto/gen/local.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../context.ts";
 import { table } from "../../client/describe/table.ts";
 import { type LocationOptions, readRepository } from "../volume/backups/location.ts";
-import { uploads } from "./backup-file.ts";
-import { readPassphrase } from "./backup-secrets.ts";
-import { loadBackupImages } from "./restore-images.ts";
+import { readPassphrase } from "./passphrase.ts";
 
 export interface SourceOptions extends LocationOptions {
   readonly from?: string;
@@ -50,23 +48,4 @@ export async function listRepository(context: Context, request: RepositoryReques
   ]);
   print(context, table([["ID", "CREATED", "VOLUME", "SIZE", "NODE", "CLUSTER"], ...rows]));
   for (const warning of warnings) warn(context, labeled(reworded(warning, (text) => `${text}.`)));
-}
-
-/** Loads the backup's images, and returns the upload messages for its state, which has been authenticated. */
-export async function fetchBackup(
-  context: Context,
-  request: RepositoryRequest,
-  header: RestoreHeader,
-): Promise<{ readonly backup: AsyncIterable<RestoreUpload>; readonly missingImages: readonly string[] }> {
-  const local = await context.local();
-  const parts = await Array.fromAsync(local.fetchClusterState(request, { signal: context.signal }));
-  const backup = parts[0]?.backup;
-  if (backup === undefined) throw invalid("the daemon sent no backup");
-  const { clusterId, createdAtMs, id } = backup;
-  print(context, `Backup ${id.slice(0, 8)} holds the state of cluster ${clusterId} at ${printUtc(createdAtMs)}.`);
-  // A member of a cluster rejects the restore, and must not be left with another cluster's image names.
-  const { nodeId } = await local.info({ nodeIdOnly: true }, { signal: context.signal });
-  const missingImages = nodeId === "" ? await loadBackupImages(context, { ...request, backupRef: id }) : [];
-  const chunks = parts.map(({ chunk }) => chunk);
-  return { backup: uploads(chunks, header), missingImages };
 }

@@ -1,12 +1,46 @@
-// Prints what differs between a restored backup and the nodes, and what the operator can do about it.
+// Prints the progress of `system restore`: what differs between the backup and the nodes, and what to do about it.
 
-import { asWarning } from "../../../proto/base/warning.ts";
+import { never } from "../../../proto/base/assert.ts";
+import { printUtc } from "../../../proto/base/timestamp.ts";
 import type { RestoreStatus } from "../../../proto/gen/restore.ts";
 import { APPLY_COMMAND, STATUS_COMMAND } from "../../../proto/model/restore.ts";
-import { type Context, print, warn } from "../context.ts";
+import { shortBackupId } from "../../../proto/model/volume/backup-health.ts";
 import { table } from "../../client/describe/table.ts";
+import type { ClusterRestoreProgress } from "../../client/operations/system/restore.ts";
+import { type Context, print } from "../context.ts";
+import { unlockKeyText } from "../swarm/autolock.ts";
 
-export function printDifferences(context: Context, status: RestoreStatus): void {
+export function printRestoreProgress(context: Context, event: ClusterRestoreProgress): void {
+  if (event.kind === "held") printDifferences(context, event.status);
+  else print(context, progressText(event));
+}
+
+function progressText(event: Exclude<ClusterRestoreProgress, { kind: "held" }>): string {
+  switch (event.kind) {
+    case "backup-found":
+      return `Backup ${shortBackupId(event.backupId)} holds the state of cluster ${event.clusterId} at ${printUtc(event.createdAtMs)}.`;
+    case "image-loaded":
+      return `Loaded image ${event.name}`;
+    case "restored":
+      return `Swarm restored: current node (${event.nodeId}) is now its manager, at ${event.addr}.`;
+    case "unlock-key":
+      return unlockKeyText(event.key);
+    case "apply-needed":
+      return `To remove the tasks that differ, with their anonymous volumes, and start those of the backup, run ${APPLY_COMMAND}.`;
+    case "no-differences":
+      return "All nodes have reported, and no task differs from the backup.";
+    case "not-held":
+      return "No restore is waiting to be applied.";
+    case "applied":
+      return `The backup is applied: no ${event.unreportedNodes.length > 0 ? "reported " : ""}task differs from it any more.`;
+    case "routers-awaited":
+      return `No route is served yet, because these routers may know newer protection than the backup: ${event.routers.join(", ")}. If they do not connect by themselves, run on them what 'tsswarm swarm join-token worker' prints, without leaving first. Remove lost ones with 'tsswarm node rm --force'. Then see ${STATUS_COMMAND}.`;
+    default:
+      return never(event);
+  }
+}
+
+function printDifferences(context: Context, status: RestoreStatus): void {
   const { applying, differences, unknownNodes, unlistedDifferences } = status;
   if (differences.length === 0) print(context, "No reported task differs from the backup.");
   else {
@@ -23,38 +57,4 @@ export function printDifferences(context: Context, status: RestoreStatus): void 
       context,
       `These nodes joined after the backup and cannot connect: ${unknownNodes.join(", ")}. Their tasks run until they leave the swarm.`,
     );
-  warnOfLostSecrets(context, status);
-  if (!applying)
-    print(
-      context,
-      `To remove the tasks that differ, with their anonymous volumes, and start those of the backup, run ${APPLY_COMMAND}.`,
-    );
-}
-
-export function warnOfLostSecrets(context: Context, { servicesWithoutSecrets }: RestoreStatus): void {
-  for (const { secrets, service } of servicesWithoutSecrets)
-    warn(
-      context,
-      asWarning(
-        "restore-lacks",
-        `WARNING: tasks of service ${service} that are stopped will not come back until 'tsswarm secret set' fills ${secrets.join(", ")}.`,
-      ),
-    );
-}
-
-export function warnOfRoutes(context: Context, { awaitedRouters, closedRoutes, openRoutes }: RestoreStatus): void {
-  if (awaitedRouters.length > 0)
-    print(
-      context,
-      `No route is served yet, because these routers may know newer protection than the backup: ${awaitedRouters.join(", ")}. If they do not connect by themselves, run on them what 'tsswarm swarm join-token worker' prints, without leaving first. Remove lost ones with 'tsswarm node rm --force'. Then see ${STATUS_COMMAND}.`,
-    );
-  if (openRoutes.length > 0)
-    warn(
-      context,
-      asWarning(
-        "restore-open-routes",
-        `WARNING: no router has reported protection that was added after the backup. Without one, these routes are open to everybody: ${openRoutes.join(", ")}.`,
-      ),
-    );
-  for (const route of closedRoutes) warn(context, asWarning("restore-lacks", `WARNING: route ${route}`));
 }

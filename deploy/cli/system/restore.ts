@@ -1,21 +1,21 @@
 // `tsswarm system restore`: creates a cluster from a backup, lists the tasks that differ from it, and applies it.
 
 import type { Command } from "commander";
-import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
-import { asWarning } from "../../../proto/base/warning.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { APPLY_COMMAND, STATUS_COMMAND } from "../../../proto/model/restore.ts";
-import { retry } from "../../client/follow.ts";
-import { restoreStatus, untilNodesReported, untilRestoreApplied } from "../../client/operations/system.ts";
-import { type Context, print, warn } from "../context.ts";
-import { unlockKeyText } from "../swarm/autolock.ts";
-import { warnOfUnconfirmedUsers } from "../user/unconfirmed.ts";
+import {
+  type ClusterRestoreProgress,
+  applyClusterRestore,
+  clusterRestoreStatus,
+  restoreCluster,
+} from "../../client/operations/system/restore.ts";
+import type { ClusterBackupSource } from "../../client/operations/system/source.ts";
+import type { Context } from "../context.ts";
+import { printing } from "../progress.ts";
 import { addLocationFlags } from "../volume/backups/location.ts";
-import { readBackup } from "./backup-file.ts";
-import { readPassphrase, warnOfEmptySecrets } from "./backup-secrets.ts";
-import { type SourceOptions, fetchBackup, listRepository, readSource } from "./restore-repository.ts";
-import { printDifferences, warnOfLostSecrets, warnOfRoutes } from "./restore-status.ts";
-
-const NOT_HELD = "No restore is waiting to be applied.";
+import { readPassphrase } from "./passphrase.ts";
+import { type SourceOptions, listRepository, readSource } from "./restore-repository.ts";
+import { printRestoreProgress } from "./restore-status.ts";
 
 interface Options extends SourceOptions {
   readonly listenAddr: string;
@@ -43,13 +43,13 @@ export function addRestore(command: Command, context: Context): void {
   addLocationFlags(command).action(async (file: string | undefined, options: Options) => {
     check(file, options);
     if (options.list === true) return listRepository(context, await readSource(context, options));
-    if (file !== undefined || options.from !== undefined) return restore(context, file, options);
-    if (options.apply === true) return apply(context);
-    const status = await restoreStatus(context);
-    if (status.held) printDifferences(context, status);
-    else print(context, NOT_HELD);
-    warnOfUnconfirmedUsers(context, status);
-    warnOfRoutes(context, status);
+    const { advertiseAddr, apply, from, listenAddr } = options;
+    const onProgress = printing<ClusterRestoreProgress>(context, (event) => printRestoreProgress(context, event));
+    if (file !== undefined || from !== undefined) {
+      const source = await sourceOf(context, file, options);
+      await restoreCluster(context, { ...source, advertiseAddr, listenAddr, apply }, onProgress);
+    } else if (apply === true) await applyClusterRestore(context, {}, onProgress);
+    else await clusterRestoreStatus(context, {}, onProgress);
   });
 }
 
@@ -79,72 +79,11 @@ function check(file: string | undefined, options: Options): void {
     throw invalid("--advertise-addr, --listen-addr and --passphrase-file need a backup file");
 }
 
-async function restore(context: Context, file: string | undefined, options: Options): Promise<void> {
-  const { advertiseAddr, listenAddr } = options;
-  const source = file ?? (await readSource(context, options));
-  const isFile = typeof source === "string";
-  const passphrase = isFile ? await readPassphrase(context, options.passphraseFile) : source.passphrase;
-  const header = { advertiseAddr, listenAddr, passphrase, apply: options.apply === true };
-  const { backup, missingImages } = isFile
-    ? { backup: await readBackup(source, header, context.stdin), missingImages: [] }
-    : await fetchBackup(context, source, header);
-  const local = await context.local();
-  const missing = [...missingImages];
-  for await (const restored of local.restoreCluster(backup, { signal: context.signal })) {
-    const { addr, missingFiles = "", nodeId, unlockKey = "" } = restored;
-    if (missingFiles !== "") missing.push(`project files (${missingFiles}): "tsswarm up" sends them again`);
-    print(context, `Swarm restored: current node (${nodeId}) is now its manager, at ${addr}.`);
-    if (unlockKey !== "") print(context, unlockKeyText(unlockKey));
-  }
-  await retry(context, () => warnOfEmptySecrets(context));
-  warnOfUnconfirmedUsers(context, await retry(context, () => restoreStatus(context)));
-  const status = await untilNodesReported(context);
-  if (header.apply) await retry(context, () => warnOfLostEncryption(context));
-  else if (status.held) printDifferences(context, status);
-  else print(context, "All nodes have reported, and no task differs from the backup.");
-  warnOfRoutes(context, status);
-  if (missing.length > 0) throw preconditionError(`the state is restored, but without ${missing.join(", ")}`);
-}
-
-async function apply(context: Context): Promise<void> {
-  const before = await (await context.control()).applyRestore({}, { signal: context.signal });
-  warnOfUnconfirmedUsers(context, before);
-  if (!before.held) {
-    print(context, NOT_HELD);
-    warnOfRoutes(context, before);
-    return;
-  }
-  warnOfLostSecrets(context, before);
-  const { silent, status } = await untilRestoreApplied(context, before);
-  warnOfRoutes(context, status);
-  if (!status.held) {
-    print(context, `The backup is applied: no ${silent.length > 0 ? "reported " : ""}task differs from it any more.`);
-    if (silent.length > 0)
-      warn(
-        context,
-        asWarning(
-          "restore-silent-nodes",
-          `WARNING: tasks may still run on nodes that have not reported: ${silent.join(", ")}. Stop those nodes if they use shared storage.`,
-        ),
-      );
-    return;
-  }
-  printDifferences(context, status);
-  throw new SwarmError(
-    "DeadlineExceeded",
-    `the backup is still being applied: start or remove the nodes that are down, and follow it with ${STATUS_COMMAND}`,
-  );
-}
-
-/** Only the nodes know whether --encrypt-data-path was turned on after the backup, and they may all be lost. */
-async function warnOfLostEncryption(context: Context): Promise<void> {
-  const { spec } = await (await context.control()).getCluster({}, { signal: context.signal });
-  if (spec?.encryptDataPath === true) return;
-  warn(
-    context,
-    asWarning(
-      "restore-encryption-off",
-      "WARNING: --encrypt-data-path is off, as in the backup, until a node that used it connects. If all such nodes are lost, run 'tsswarm swarm update --encrypt-data-path'.",
-    ),
-  );
+async function sourceOf(context: Context, file: string | undefined, options: Options): Promise<ClusterBackupSource> {
+  if (file === undefined) return readSource(context, options);
+  const passphrase = await readPassphrase(context, options.passphraseFile);
+  if (file !== "-") return { file, passphrase };
+  if (context.stdin.isTTY === true)
+    throw invalid("cannot read a backup from a terminal: specify a file or redirect the input");
+  return { content: context.stdin, passphrase };
 }

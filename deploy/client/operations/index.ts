@@ -1,5 +1,7 @@
 // The operations that the client package offers to scripts, with their types. Their names and requests must stay stable.
 
+export { addNode } from "./node/add/add.ts";
+export type { AddNodeProgress, AddNodeRequest, AddNodeStep, AddedNode } from "./node/add/request.ts";
 export { type DrainProgress, type DrainRequest, drainNodes, planDrain } from "./node/drain.ts";
 export { type NodeUpdate, updateNode } from "./node/update.ts";
 export { setRouteMaintenance } from "./route/maintenance.ts";
@@ -15,6 +17,15 @@ export { type StackDeployRequest, deployStack, planStack } from "./stack/deploy.
 export { cancelDeploy, removeStack } from "./stack/stop.ts";
 export { type StackVersions, stackVersions } from "./stack/versions.ts";
 export { type StackEvent, type StackResult, waitForStack } from "./stack/wait.ts";
+export type { ClusterRecoveryProgress, ClusterRecoveryRequest } from "./system/recover-request.ts";
+export { recoverCluster } from "./system/recover.ts";
+export {
+  type ClusterRestoreProgress,
+  type ClusterRestoreRequest,
+  applyClusterRestore,
+  clusterRestoreStatus,
+  restoreCluster,
+} from "./system/restore.ts";
 export { type ProjectRequest, findProject } from "./up/find.ts";
 export { type BackupRequest as VolumeBackupRequest, type JobProgress, backupVolume } from "./volume/backup.ts";
 export { type FailoverProgress, type FailoverRequest, failoverVolume } from "./volume/failover.ts";

@@ -1,24 +1,74 @@
 // Prints what a recovery will do, its progress, and what it leaves to the operator.
 
-import { preconditionError } from "../../../../proto/base/errors.ts";
+import { never } from "../../../../proto/base/assert.ts";
 import { printUtc } from "../../../../proto/base/timestamp.ts";
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
-import { asWarning, labeled, reworded } from "../../../../proto/base/warning.ts";
-import type { RecoverResponse } from "../../../../proto/gen/local.ts";
-import { type RecoveredVolume, RecoveredVolume_State as State, Recovery } from "../../../../proto/gen/recovery.ts";
+import { RecoveredVolume_State as State, type Recovery, type RecoveryStatus } from "../../../../proto/gen/recovery.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
-import { untilRecovered } from "../../../client/operations/system.ts";
-import { type Context, inform, print, warn } from "../../context.ts";
+import { recoveredVolumeTitle } from "../../../client/describe/recovered-volume.ts";
 import { table } from "../../../client/describe/table.ts";
+import type { OnProgress } from "../../../client/operation.ts";
+import type { ClusterRecoveryProgress } from "../../../client/operations/system/recover-request.ts";
+import { type Context, inform, print } from "../../context.ts";
+import { printing } from "../../progress.ts";
 import { joinTokenText } from "../../swarm/join-token.ts";
-import { warnOfUnconfirmedUsers } from "../../user/unconfirmed.ts";
-import { warnOfRoutes } from "../restore-status.ts";
+import { printRestoreProgress } from "../restore-status.ts";
 
-export function printPlan(
-  context: Context,
-  { clusterId, recovery = Recovery.create(), warnings }: RecoverResponse,
-): void {
+export function printingRecovery(context: Context): OnProgress<ClusterRecoveryProgress> {
+  // Every poll reports the complete status, so only the lines that the previous one lacked are printed.
+  let shown = new Set<string>();
+  return printing<ClusterRecoveryProgress>(context, (event) => {
+    if (event.kind !== "recovery") {
+      printEvent(context, event);
+      return;
+    }
+    const lines = statusLines(event);
+    for (const line of lines) if (!shown.has(line)) inform(context, line);
+    shown = new Set(lines);
+  });
+}
+
+function printEvent(context: Context, event: Exclude<ClusterRecoveryProgress, { kind: "recovery" }>): void {
+  switch (event.kind) {
+    case "reading-backups":
+      inform(context, "Reading the backups...");
+      return;
+    case "plan":
+      printPlan(context, event.clusterId, event.recovery);
+      return;
+    case "restoring-state":
+      inform(context, "Restoring the cluster's state...");
+      return;
+    case "state-restored":
+      print(context, "The cluster's state is restored, and this node is its manager.");
+      return;
+    case "resumed": {
+      const { rehearsal, startedAtMs } = event.recovery;
+      const what = rehearsal ? "rehearsal" : "recovery";
+      print(context, `Continuing the ${what} that started at ${printUtc(startedAtMs)}.`);
+      return;
+    }
+    case "join-tokens": {
+      const { addr, manager, worker } = event;
+      context.stdout.write(`\n${joinTokenText("worker", { addr, token: worker })}`);
+      if (manager !== undefined) context.stdout.write(joinTokenText("manager", { addr, token: manager }));
+      return;
+    }
+    case "detached":
+      inform(context, 'The recovery continues in the background. Follow it with "tsswarm system recover".');
+      return;
+    case "image-loaded":
+    case "unlock-key":
+    case "routers-awaited":
+      printRestoreProgress(context, event);
+      return;
+    default:
+      return never(event);
+  }
+}
+
+function printPlan(context: Context, clusterId: string, recovery: Recovery): void {
   const { backupAtMs, backupId, lostNodes, rehearsal, volumes } = recovery;
   print(
     context,
@@ -37,61 +87,27 @@ export function printPlan(
   const rows = volumes.flatMap((volume) => {
     if (volume.backup === undefined || volume.state !== State.PENDING) return [];
     const { createdAtMs, destination, id, sizeBytes } = volume.backup;
-    return [[volumeTitle(volume), shortBackupId(id), printUtc(createdAtMs), printDecimalBytes(sizeBytes), destination]];
+    return [
+      [
+        recoveredVolumeTitle(volume),
+        shortBackupId(id),
+        printUtc(createdAtMs),
+        printDecimalBytes(sizeBytes),
+        destination,
+      ],
+    ];
   });
   if (rows.length > 0) {
     print(context, "\nThese volumes will be restored, each as soon as a node fits.");
     print(context, table([["VOLUME", "BACKUP", "CREATED", "SIZE", "DESTINATION"], ...rows]));
   }
   print(context, "");
-  for (const volume of volumes.filter(({ state }) => state !== State.PENDING))
-    warn(
-      context,
-      asWarning("recovery-lacks", `WARNING: volume ${volumeTitle(volume)} will not be restored: ${volume.message}.`),
-    );
-  for (const warning of warnings) warn(context, labeled(reworded(warning, (text) => `${text}.`)));
 }
 
-export async function printNextSteps(context: Context): Promise<void> {
-  const { signal } = context;
-  const control = await context.control();
-  const { nodeId } = await (await context.local()).info({ nodeIdOnly: true }, { signal });
-  const addr = (await control.getNode({ ref: nodeId }, { signal })).managerStatus?.addr ?? "";
-  const { recovery, rootCa } = await control.getCluster({}, { signal });
-  const status = await control.getRestore({}, { signal });
-  warnOfUnconfirmedUsers(context, status);
-  warnOfRoutes(context, status);
-  context.stdout.write(`\n${joinTokenText("worker", { addr, token: rootCa?.joinTokenWorker ?? "" })}`);
-  if (recovery?.lostNodes.some(({ spec }) => spec?.role === NodeRole.MANAGER) === true)
-    context.stdout.write(joinTokenText("manager", { addr, token: rootCa?.joinTokenManager ?? "" }));
-}
-
-export async function followRecovery(context: Context, timeoutMs: number): Promise<void> {
-  let shown = new Set<string>();
-  const failed = await untilRecovered(context, { timeoutMs }, ({ services, recovery: { volumes = [] } = {} }) => {
-    const lines = [
-      ...volumes.flatMap((each) => (each.message === "" ? [] : `volume ${volumeTitle(each)}: ${each.message}`)),
-      ...services.map(({ name, reason }) => `service ${name}: ${reason}`),
-    ];
-    for (const line of lines) if (!shown.has(line)) inform(context, line);
-    shown = new Set(lines);
-  }).catch((error: unknown) => {
-    inform(context, 'The recovery continues in the background. Follow it with "tsswarm system recover".');
-    throw error;
-  });
-  const name = failed[0]?.name;
-  if (name === undefined) return;
-  throw preconditionError(
-    [
-      `these volumes were not recovered, and their tasks wait: ${failed.map(volumeTitle).join(", ")}`,
-      "  Try again:        tsswarm system recover",
-      `  List the backups: tsswarm volume backups ${name}`,
-      `  Restore another:  tsswarm volume restore ${name} --backup ID`,
-      `  Start empty:      tsswarm system recover --skip ${name}`,
-    ].join("\n"),
-  );
-}
-
-function volumeTitle({ hostname, name }: RecoveredVolume): string {
-  return hostname === "" ? name : `${name} (${hostname})`;
+function statusLines({ services, recovery }: RecoveryStatus): readonly string[] {
+  const volumes = recovery?.volumes.filter(({ message }) => message !== "") ?? [];
+  return [
+    ...volumes.map((volume) => `volume ${recoveredVolumeTitle(volume)}: ${volume.message}`),
+    ...services.map(({ name, reason }) => `service ${name}: ${reason}`),
+  ];
 }

@@ -11,7 +11,7 @@ import { type Context, print, warn, warnAll } from "../../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../../format/list.ts";
 import { FORMAT_HELP } from "../../options.ts";
 import { forEachRef } from "../../refs.ts";
-import { readPassphrase } from "../../system/backup-secrets.ts";
+import { readPassphrase } from "../../system/passphrase.ts";
 import { type LocationOptions, addLocationFlags, readRepository } from "./location.ts";
 import { addMaintenanceCommands } from "./maintenance.ts";
 

@@ -60,9 +60,9 @@ const ROWS: readonly Row[] = [
   ["swarm update --encrypt-data-path", "detaches"],
   ["swarm update --router-http-port 8080", "fails", "cli/swarm/router"],
   ["swarm update --dashboard-route example.com", "fails"],
-  ["system restore -", "fails", "system", "cli/system/restore"],
+  ["system restore -", "fails", "system/wait", "system/restore"],
   ["system restore --apply", "fails"],
-  ["system recover", "fails", "cli/system/recover/command"],
+  ["system recover", "fails", "system/recover", "system/recover-start"],
   ["node reboot --all", "detaches"],
   ["system upgrade --rollback", "fails", "maintenance/follow"],
 ];

@@ -2,14 +2,14 @@
 // lab plans.
 
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, readdir, rm, stat, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, readdir, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { PassThrough, Readable } from "node:stream";
+import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import type { Context } from "../../../../../deploy/cli/context.ts";
 import { changeRoles } from "../../../../../deploy/cli/node/update.ts";
-import { pipeBackup, readBackup, writeBackup } from "../../../../../deploy/cli/system/backup-file.ts";
+import { pipeBackup, writeBackup } from "../../../../../deploy/cli/system/backup-file.ts";
 import { planLab } from "../../../../../deploy/lab/lab.ts";
 import { leaveWarning } from "../../../../../deploy/daemon/membership/leave-cluster.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
@@ -184,36 +184,4 @@ test("writes a backup to a pipe, but not to a terminal", async () => {
     message: /redirect the output/,
   });
   assert.equal(terminal.read(), null);
-});
-
-async function gathered<T>(items: AsyncIterable<T>): Promise<readonly T[]> {
-  const all: T[] = [];
-  for await (const item of items) all.push(item);
-  return all;
-}
-
-test("sends a backup with its header first, and rejects a path that is not a file", async () => {
-  const dir = await mkdtemp(join(tmpdir(), "tsswarm-backup-"));
-  try {
-    const path = join(dir, "state");
-    const bytes = Buffer.alloc(600_000, 7);
-    await writeFile(path, bytes);
-    const header = { listenAddr: "", advertiseAddr: "eth0", passphrase: "" };
-    const [first, ...rest] = await gathered(await readBackup(path, header, process.stdin));
-    assert.deepEqual(first?.part, { $case: "header", value: header });
-    const chunks = rest.map(({ part }) => (part?.$case === "chunk" ? Buffer.from(part.value) : Buffer.alloc(0)));
-    assert.ok(chunks.every((chunk) => chunk.byteLength <= 262_144));
-    assert.ok(Buffer.concat(chunks).equals(bytes));
-    const piped = await gathered(await readBackup("-", header, Readable.from([bytes])));
-    assert.deepEqual(piped, [first, ...rest], "a pipe is read in the same pieces");
-    const terminal = Object.assign(Readable.from([]), { isTTY: true });
-    await assert.rejects(readBackup("-", header, terminal), {
-      code: "InvalidArgument",
-      message: /cannot read a backup from a terminal/,
-    });
-    await assert.rejects(readBackup(dir, header, process.stdin), { code: "InvalidArgument" });
-    await assert.rejects(readBackup(join(dir, "none"), header, process.stdin), { code: "NotFound" });
-  } finally {
-    await rm(dir, { recursive: true });
-  }
 });

@@ -1,17 +1,20 @@
 // Uploads and installs the package, starts the daemon and runs `doctor`. Each script can be repeated from any state.
 
-import { preconditionError } from "../../../../proto/base/errors.ts";
-import { type WarningText, asWarning, labeled } from "../../../../proto/base/warning.ts";
-import { INSTALL_COMMANDS } from "../../../install-commands.ts";
+import { preconditionError } from "../../../../../proto/base/errors.ts";
+import { type WarningText, asWarning, labeled } from "../../../../../proto/base/warning.ts";
+import { INSTALL_COMMANDS } from "../../../../install-commands.ts";
 import { type HostState, readHostState } from "./host-state.ts";
-import type { PackageFile, PackageFormat } from "../../../client/package-file.ts";
+import type { PackageFile, PackageFormat } from "../../../package-file.ts";
 import type { RemoteHost } from "./remote-host.ts";
 
-/** Only root can create it, unlike a path in /tmp, which may also forbid execution. The next run removes leftovers. */
+/**
+ * Not in /tmp, where another user could create the directory first, and which may be mounted noexec. The name is fixed
+ * so that the next run removes what an interrupted one left.
+ */
 const WORK_DIR = "/var/cache/tsswarm-node-add";
 const UPLOAD_MS = 1_800_000;
 const INSTALL_MS = 900_000;
-/** The unit's own start timeout is ten minutes. */
+/** Longer than the unit's start timeout of ten minutes, so that systemd reports the failure. */
 const START_MS = 660_000;
 const DOCTOR_MS = 180_000;
 
@@ -22,7 +25,7 @@ echo "$1  ${WORK_DIR}/package" | sha256sum -c > /dev/null 2>&1 || { echo "the ch
 trap - EXIT
 `;
 
-/** The installer writes to a file, so a lost connection cannot stop it halfway. */
+/** Writing to a lost connection would kill the installer halfway, so its output goes to the file `log`. */
 const installScript = (format: PackageFormat): string => `
 install_package() {${INSTALL_COMMANDS[format]}
 }

@@ -1,6 +1,6 @@
 // Reads what is installed on a host and which cluster it belongs to, without changing either.
 
-import { ARCHITECTURES, type PackageFormat } from "../../../client/package-file.ts";
+import { ARCHITECTURES, type PackageFormat } from "../../../package-file.ts";
 import type { RemoteHost } from "./remote-host.ts";
 
 export interface Installation {
@@ -84,7 +84,7 @@ function installationOf(value: Values): Installation | undefined {
   const versionIn = (text: string): string => /tsswarm version (\S+)/.exec(text)?.[1] ?? "";
   const [status = "", version = ""] = (value("dpkg") ?? "").split(" ");
   if (!DPKG_ABSENT.includes(status)) return { format: "deb", version, isFinished: DPKG_FINISHED.includes(status) };
-  // rpm records a package only after it has written the files.
+  // rpm records a package only after it has written the files, so files without a version are an unfinished installation.
   const rpm = value("rpm");
   if (rpm !== undefined) return { format: "rpm", version: rpm, isFinished: rpm !== "" };
   const archive = value("archive");

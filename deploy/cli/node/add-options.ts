@@ -1,12 +1,12 @@
 // The flags of `tsswarm node add`.
 
 import type { Command } from "commander";
-import { invalid } from "../../../../proto/base/errors.ts";
-import { parseDuration } from "../../../../proto/base/units.ts";
-import { parsePair } from "../../../../proto/fields/text-forms.ts";
-import { collect, validatedBy } from "../../options.ts";
-import { availabilityOf } from "../../swarm/swarm.ts";
-import { roleOf } from "../update.ts";
+import { parseDuration } from "../../../proto/base/units.ts";
+import { parsePair } from "../../../proto/fields/text-forms.ts";
+import { checkAddress } from "../../client/operations/node/add/request.ts";
+import { collect, validatedBy } from "../options.ts";
+import { availabilityOf } from "../swarm/swarm.ts";
+import { roleOf } from "./update.ts";
 
 export interface AddOptions {
   readonly package?: string;
@@ -40,15 +40,4 @@ export function addFlags(command: Command): Command {
       address,
     )
     .option("--timeout <duration>", "How long to wait for the node to become ready", validatedBy(parseDuration), "2m");
-}
-
-/** Only the host can resolve an interface name, but this rejects a typing error before anything is installed. */
-function checkAddress(text: string): void {
-  if (!/^[\w.:[\]%@-]{1,300}$/.test(text)) throw invalid("it must be an IP address or an interface name");
-}
-
-/** The address flags that were specified, as arguments of `swarm join`. */
-export function addressFlags({ advertiseAddr, dataPathAddr, listenAddr }: AddOptions): readonly string[] {
-  const flags = { "advertise-addr": advertiseAddr, "listen-addr": listenAddr, "data-path-addr": dataPathAddr };
-  return Object.entries(flags).flatMap(([name, value]) => (value === undefined ? [] : [`--${name}=${value}`]));
 }

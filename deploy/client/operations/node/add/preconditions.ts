@@ -1,10 +1,10 @@
 // Decides whether a host can be added, before anything on it changes. Pure.
 
-import { preconditionError } from "../../../../proto/base/errors.ts";
-import { VERSION, releaseOfVersion } from "../../../../proto/model/levels.ts";
-import { checkSupported } from "../../../../proto/model/supported.ts";
+import { preconditionError } from "../../../../../proto/base/errors.ts";
+import { VERSION, releaseOfVersion } from "../../../../../proto/model/levels.ts";
+import { checkSupported } from "../../../../../proto/model/supported.ts";
 import type { HostState } from "./host-state.ts";
-import type { PackageFile } from "../../../client/package-file.ts";
+import type { PackageFile } from "../../../package-file.ts";
 
 const FORMATS = { deb: "the Debian package", rpm: "the rpm", archive: "the tar archive" } as const;
 

@@ -1,17 +1,17 @@
 // Waits for a cluster that is restored or recovered from a backup. Interrupting a wait does not affect the work.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
-import { printDuration } from "../../../proto/base/units.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { printDuration } from "../../../../proto/base/units.ts";
 import {
   type RecoveredVolume,
   RecoveredVolume_State as State,
   type RecoveryStatus,
-} from "../../../proto/gen/recovery.ts";
-import type { RestoreStatus } from "../../../proto/gen/restore.ts";
-import { poll } from "../follow.ts";
-import type { OperationClient } from "../operation.ts";
+} from "../../../../proto/gen/recovery.ts";
+import type { RestoreStatus } from "../../../../proto/gen/restore.ts";
+import { poll } from "../../follow.ts";
+import type { OperationClient } from "../../operation.ts";
 
-/** Agents reconnect at intervals of up to 8 s. */
+/** Agents try to reconnect at least every 8 s, so every reachable node has reported by then. */
 const REPORTS_MS = 12_000;
 const APPLY_MS = 180_000;
 const POLL_MS = 200;
@@ -28,16 +28,16 @@ export function untilNodesReported(client: OperationClient): Promise<RestoreStat
   );
 }
 
-/** The status is still held on timeout. `silent` names the nodes that never reported their tasks. */
+/** The status is still held on timeout. `unreportedNodes` never reported their tasks. */
 export function untilRestoreApplied(
   client: OperationClient,
   before: RestoreStatus,
-): Promise<{ readonly status: RestoreStatus; readonly silent: readonly string[] }> {
+): Promise<{ readonly status: RestoreStatus; readonly unreportedNodes: readonly string[] }> {
   let held = before;
   return poll(client, { read: () => restoreStatus(client), everyMs: POLL_MS }, (status, elapsedMs) => {
     if (status.held) held = status;
     if (status.held && elapsedMs < APPLY_MS) return undefined;
-    return { status, silent: [...held.awaitedNodes, ...held.downNodes, ...held.unknownNodes] };
+    return { status, unreportedNodes: [...held.awaitedNodes, ...held.downNodes, ...held.unknownNodes] };
   });
 }
 
@@ -55,7 +55,7 @@ export async function untilRecovered(
     const { services, recovery: { volumes = [] } = {} } = status;
     if (!volumes.some(({ state }) => state === State.PENDING) && !services.some(({ awaited }) => awaited))
       return volumes.filter(({ state }) => state === State.FAILED);
-    // Services do not count, because one that keeps crashing keeps changing.
+    // Only volumes count as progress. The status of a crashing service changes all the time, and would prevent the timeout.
     const progress = volumes.map(({ message }) => message).join();
     if (progress !== last.progress) last = { progress, sinceMs: elapsedMs };
     if (elapsedMs - last.sinceMs < timeoutMs) return undefined;

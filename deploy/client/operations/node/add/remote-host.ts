@@ -2,24 +2,28 @@
 
 import { spawn } from "node:child_process";
 import type { Readable } from "node:stream";
-import { abortable, withDeadline } from "../../../../proto/base/abort.ts";
-import { systemClock } from "../../../../proto/base/clock.ts";
+import { abortable, withDeadline } from "../../../../../proto/base/abort.ts";
+import { systemClock } from "../../../../../proto/base/clock.ts";
 import {
   type SwarmError,
   errorText,
   invalid,
   preconditionError,
   unlessInvalid,
-} from "../../../../proto/base/errors.ts";
-import { SSH_FAILED, sshArguments } from "../../../client/transport/ssh-arguments.ts";
-import type { Context } from "../../context.ts";
-import { type SshEndpoint, parseEndpoint } from "../../../client/contexts/endpoint.ts";
+} from "../../../../../proto/base/errors.ts";
+import { SSH_FAILED, sshArguments } from "../../../transport/ssh-arguments.ts";
+import { type SshEndpoint, parseEndpoint } from "../../../contexts/endpoint.ts";
 
 export interface ScriptOptions {
-  /** The script's positional parameters. Variable text goes here, never into the script. */
+  /** The script's positional parameters. The shell would interpret text inside the script, so variable text goes here. */
   readonly args?: readonly string[];
   readonly input?: Uint8Array | string;
   readonly timeoutMs: number;
+}
+
+interface SshOptions {
+  readonly env: Readonly<Record<string, string | undefined>> | undefined;
+  readonly signal: AbortSignal;
 }
 
 export interface ScriptResult {
@@ -41,8 +45,8 @@ const LOCKED = 75;
 const STARTED = "tsswarm-node-add-started";
 const AS_ROOT = '[ "$(id -u)" = 0 ] || set -- sudo -n -- "$@"; exec "$@"';
 /**
- * sudo may drop /usr/local from the PATH, and root may have a context that selects another daemon. The lock makes a
- * repeat wait for a script that outlived its connection.
+ * Sets PATH because sudo may drop /usr/local from it, and TSSWARM_HOST because root may have a context that selects
+ * another daemon. A script keeps running if its connection is lost, so the lock makes the next run wait for it.
  */
 const PREAMBLE = `
 echo ${STARTED}
@@ -57,14 +61,14 @@ fi
 `;
 
 /** Throws InvalidArgument unless `destination` is [USER@]HOST or an ssh:// address. */
-export function remoteHost(context: Context, destination: string): RemoteHost {
+export function remoteHost(destination: string, { env, signal: parent }: SshOptions): RemoteHost {
   const target = unlessInvalid(() => parseEndpoint(destination.includes("://") ? destination : `ssh://${destination}`));
   // The message leaves out the destination, which may contain a password.
   if (target?.kind !== "ssh") throw invalid("invalid host: use [USER@]HOST or ssh://[USER@]HOST[:PORT]");
   const run: RemoteHost["run"] = async (script, { args = [], input = "", timeoutMs }) => {
     const words = ["sh", "-c", AS_ROOT, "sh", "sh", "-c", PREAMBLE + script, "sh", ...args];
-    const deadline = { clock: systemClock, ms: timeoutMs, what: "the command on the host", parent: context.signal };
-    return checked(await withDeadline(deadline, (signal) => runSsh({ context, target, words, input }, signal)));
+    const deadline = { clock: systemClock, ms: timeoutMs, what: "the command on the host", parent };
+    return checked(await withDeadline(deadline, (signal) => runSsh({ env, target, words, input }, signal)));
   };
   return {
     run,
@@ -95,7 +99,7 @@ function checked({ code, stderr, stdout }: ScriptResult): ScriptResult {
 
 async function runSsh(
   call: {
-    readonly context: Context;
+    readonly env: SshOptions["env"];
     readonly target: SshEndpoint;
     readonly words: readonly string[];
     readonly input: Uint8Array | string;
@@ -104,7 +108,7 @@ async function runSsh(
 ): Promise<ScriptResult> {
   signal.throwIfAborted();
   const ssh = spawn("ssh", sshArguments(call.target, { command: call.words, mayPrompt: true }), {
-    env: call.context.env,
+    env: call.env,
   });
   const [stdout, stderr] = [tailOf(ssh.stdout), tailOf(ssh.stderr)];
   // A script may exit without reading its input. Its exit status says why.
