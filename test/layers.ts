@@ -113,6 +113,7 @@ function within(group: string, entries: readonly string[]): readonly string[] {
 /** The passes and the rules that they share, which the simulator and `--plan` run on copies of the state. */
 const PURE_MANAGER_DIRECTORIES = [
   "passes",
+  "operations",
   ...within("mechanisms", ["addresses", "placement", "volumes", "orchestrator", "allocator", "scheduler"]),
   ...within("lifecycle/stacks", ["rollout", "expiry"]),
 ];

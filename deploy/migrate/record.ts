@@ -1,5 +1,5 @@
 // The record of a migration, from which any command can continue or reverse it. It is a config of the tsswarm cluster
-// without a stack, so only admins can read or change it.
+// without a stack, so only admins can read or change it. Managers read its stacks, attempt, target and phase.
 
 import { gunzipSync, gzipSync } from "node:zlib";
 import { causedBy, preconditionError, unlessCode } from "../../proto/base/errors.ts";
@@ -7,11 +7,11 @@ import { sha256Hex } from "../../proto/base/sha256.ts";
 import { FileKind } from "../../proto/gen/files.ts";
 import { ServiceSpec } from "../../proto/gen/specs.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../proto/model/objects.ts";
-import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { collectPages } from "../../proto/rpc/pages.ts";
 import { retry } from "../client/follow.ts";
 import type { OperationClient } from "../client/operation.ts";
 import type { DockerService, Labels } from "./docker-types.ts";
+import { MIGRATION_LABEL, isMigrationRecord } from "../../proto/model/migration-record.ts";
 
 export type Side = "docker" | "tsswarm";
 
@@ -68,7 +68,6 @@ export interface Migration {
   readonly serving: Side;
 }
 
-const LABEL = "tsswarm.migration";
 const FORMAT = 1;
 const kind = FileKind.CONFIG;
 
@@ -78,11 +77,10 @@ export function recordName({ stacks }: Pick<Migration, "stacks">): string {
 
 export async function readRecords(client: OperationClient): Promise<readonly Migration[]> {
   const control = await client.control();
-  const request = { kind, filters: [{ key: "label", values: [LABEL] }], withData: true };
+  const request = { kind, filters: [{ key: "label", values: [MIGRATION_LABEL] }], withData: true };
   const { files } = await retry(client, () => collectPages(control.listFiles(request, { signal: client.signal })));
-  // A deployer can create a config with any label, but only in a stack.
   return files
-    .filter(({ file }) => file?.spec?.labels[STACK_LABEL] === undefined)
+    .filter(({ file }) => isMigrationRecord(file?.spec?.labels ?? {}))
     .map(({ data, file }) => decode(data, file?.spec?.name ?? ""));
 }
 
@@ -95,7 +93,7 @@ export async function saveRecord(client: OperationClient, migration: Migration):
     spec: Buffer.from(ServiceSpec.encode(service.spec).finish()).toString("base64"),
   }));
   const data = gzipSync(JSON.stringify({ format: FORMAT, ...migration, services }));
-  const spec = { name, labels: { [LABEL]: migration.stacks[0] ?? "" }, templateDriver: "" };
+  const spec = { name, labels: { [MIGRATION_LABEL]: migration.stacks[0] ?? "" }, templateDriver: "" };
   await retry(client, async () => {
     const saved = await control.setFile({ kind, ref: name, data }, { signal }).catch(unlessCode("NotFound"));
     if (saved === undefined) await control.createFile({ kind, spec, data }, { signal });
@@ -122,7 +120,7 @@ function decode(data: Uint8Array, name: string): Migration {
     throw causedBy(
       error,
       "FailedPrecondition",
-      `config ${name} has the label ${LABEL}, but is not a migration's record`,
+      `config ${name} has the label ${MIGRATION_LABEL}, but is not a migration's record`,
     );
   }
   if (stored.format !== FORMAT) throw preconditionError(`a newer tsswarm wrote config ${name}: upgrade this CLI`);

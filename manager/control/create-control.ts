@@ -89,6 +89,8 @@ import { recoveryStatus, resumeRecovery } from "../features/state-backup/recover
 import { type RunDeps, runService, watchRun } from "../features/one-off/handlers.ts";
 import { usePath } from "../lifecycle/volumes/use-path.ts";
 import type { TaskStreams } from "../mechanisms/calls/query-nodes.ts";
+import { operationHandlers } from "./operations.ts";
+import type { Operations } from "../operations/blockers.ts";
 
 export interface ControlDeps
   extends
@@ -116,6 +118,7 @@ export interface ControlDeps
   readonly replicateFiles?: (request: ReplicateFilesRequest, signal: AbortSignal) => Promise<boolean>;
   /** This node's connection to the cluster's Redis. */
   readonly redis?: RecordSink | undefined;
+  readonly operations: Operations;
   readonly streams: TaskStreams;
   readonly routers?: ListRoutesDeps["routers"];
 }
@@ -134,7 +137,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     (request: Request, { signal }: CallContext): AsyncIterable<Page> =>
       yieldBetweenPages(list(request), { clock, signal });
   const doctor = new NetworkDoctor(deps);
-  return {
+  const control: ClusterControl = {
     getCluster: asHandler((_request, context) => getCluster(deps, context)),
     setRedis: (request, { signal }) => setRedis(deps, request, signal),
     updateCluster: (request, context) => updateCluster(deps, request, context),
@@ -201,6 +204,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     cancelVolumeMove: (request) => store.update((tx) => cancelVolumeMove(tx, request)),
 
     ...backupHandlers(deps),
+    ...operationHandlers(deps, () => control),
 
     createNetwork: (request) => createNetwork(deps, request),
     listNetworks: paged((request) => listNetworks(store.view(), request)),
@@ -266,4 +270,5 @@ export function createControl(deps: ControlDeps): ClusterControl {
     portForward: (requests, context) => portForward(deps, requests, context),
     copyFiles: (requests, context) => copyFiles(deps, requests, context),
   };
+  return control;
 }

@@ -9,6 +9,8 @@ interface ErrorReasons {
   "data-changes": never;
   /** A call would end backups or replicas, or remove backups. Repeating it with `losses` confirms that. */
   "protection-ends": "losses";
+  /** A long operation blocks the request. `id` is for `operation wait` and `operation cancel`. */
+  "operation-running": "id" | "kind";
   /** The server's release does not have the call. */
   unimplemented: never;
   /** The user's role may not make the call. `alternative` is a command that it may run. */

@@ -12,6 +12,7 @@ export const OPERATION_KINDS = [
   "activation",
   "growth",
   "conversion",
+  "cluster-restore",
   "recovery",
   "ca-rotation",
   "role-change",

@@ -24,7 +24,7 @@ const words = (text: string): string[] => text.split(/,\s+/);
 
 const VIEWER = words(`version, info, openPast, readPast, diffPast, getCluster, getCurrentUser,
   getQuotaUse, listNodes, getNode,
-  listVolumeOperations,
+  listVolumeOperations, listOperations, getOperation,
   listClusterVolumes, listNetworks, getNetwork, listServices, getService, listRevisions, watchDeployment, listTasks,
   getTask, listBackupStates, listBackupSummaries, listRoutes, getRouteCa, why, stats, listFiles, getFile, watch, createDashboardLink,
   listAlerts, checkImages, getTunnel, GET /_ping, HEAD /_ping, GET /version, GET /info, GET /events,
@@ -38,7 +38,7 @@ const DEPLOYER = words(`createNetwork, removeNetwork, createService, updateServi
   maintainBackupDestination, GET /volumes, GET /volumes/{ref}, DELETE /volumes/{ref},
   postponeExpiry, getStackVersions, dismissBackupAlerts, listDirectoryVolumes, replaceVolume,
   startBackup, listBackups, restoreVolume, restoreVolumes, cancelVolumeRestore, watchBackup,
-  startRestoreTest, cancelRestoreTest, cancelVolumeOperation,
+  startRestoreTest, cancelRestoreTest, cancelVolumeOperation, cancelOperation,
   exec, portForward, copyFiles, storeFiles, replicateFiles, sendImage, resolveImage, POST /networks/create, DELETE /networks/{ref}, POST /secrets/create,
   POST /secrets/{ref}/update, DELETE /secrets/{ref}, POST /configs/create, POST /configs/{ref}/update,
   DELETE /configs/{ref}, POST /services/create, POST /services/{ref}/update, DELETE /services/{ref},

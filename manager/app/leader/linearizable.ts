@@ -44,6 +44,8 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "listStackVolumes",
   "listDirectoryVolumes",
   "listVolumeOperations",
+  "listOperations",
+  "getOperation",
   "listBackupDestinations",
   "listBackupStates",
   "listBackupSummaries",

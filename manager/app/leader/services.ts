@@ -80,6 +80,7 @@ import { authorizeControl } from "../../control/authorize-control.ts";
 import type { AdmissionDeps } from "../../lifecycle/users/images/admit.ts";
 import { type Audit, auditExpiries } from "../../lifecycle/stacks/expiry/audit.ts";
 import { RunLeases } from "../../features/one-off/leases.ts";
+import { OPERATIONS } from "./operations.ts";
 
 export interface LeaderServicesOptions {
   readonly term: number;
@@ -231,6 +232,7 @@ export class LeaderServices {
       clock,
       random,
       streams,
+      operations: OPERATIONS,
       runLeases: this.#runLeases,
       startReboot: (request, { signal }) => startReboot(reboots, request, signal),
       maintenance: maintenanceHandlers(signing, random, log.self.nodeId),

@@ -38,6 +38,8 @@ import { checkNotFromDocker, deployOwnStack } from "./stack.ts";
 import { checkExec, logAccess, ownCapsules } from "./streams.ts";
 import { ownVolumes } from "./volumes.ts";
 import { type RunDeps, runService } from "../../features/one-off/handlers.ts";
+import { operationHandlers } from "../../control/operations.ts";
+import { scopedOperations } from "../scope/operations.ts";
 
 export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): ClusterControl {
   const deps = { ...unguarded, store: guardedStore(unguarded.store, user) };
@@ -73,7 +75,8 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
   const admitPlan: PlanDeps["admitPlan"] = (tx) => checkWrites(tx, user, tx.eventsSince(0));
   const backups = ownBackups(unguarded, user);
   const entering: ExecDeps = { ...lookups, admitExec: (task, open) => checkExec(new Review(view, user), task, open) };
-  return {
+  const operations = scopedOperations(deps.operations, new Scope(view, user));
+  const handlers: ClusterControl = {
     ...intercept(ControlService, () => {
       throw unrestrictedCall(user);
     }),
@@ -121,6 +124,7 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
       return backups.watchBackup({ ref: isIn(view) && !isIn(seen) ? "" : ref }, context);
     },
     cancelVolumeOperation: cancelOwnGrowth(unguarded, user),
+    cancelOperation: operationHandlers({ ...deps, operations }, () => handlers).cancelOperation,
 
     createNetwork: control.createNetwork,
     removeNetwork: async ({ ref }, context) => control.removeNetwork({ ref: own(findNetwork(seen, ref)).id }, context),
@@ -145,6 +149,7 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     portForward: (frames, context) => portForward(entering, frames, context),
     copyFiles: (frames, context) => copyFiles(entering, frames, context),
   };
+  return handlers;
 }
 
 /**

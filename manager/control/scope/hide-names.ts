@@ -18,7 +18,7 @@ const NAMED_KINDS = ["service", "network", "secret", "config", "volume"] as cons
 /** The fields of responses that hold sentences, and those that hold the names of services. */
 const TEXTS: ReadonlySet<string> = new Set(
   `alternatives certificates dataChanges error errors losses message obstaclesBefore problem reason refusals remedies
-  routes scaling shown subject text volumes waiting waitingFor warning warnings`.split(/\s+/),
+  routes scaling shown subject summary text volumes waiting waitingFor warning warnings`.split(/\s+/),
 );
 const SERVICE_NAMES: ReadonlySet<string> = new Set(["homeOf", "service", "services", "users"]);
 /** Users choose the keys of maps, and clients write specifications back. */

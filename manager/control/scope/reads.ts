@@ -16,10 +16,12 @@ import { copyId } from "../../mechanisms/volumes/copies.ts";
 import type { Scope } from "../../lifecycle/users/scope/scope.ts";
 import { scopedStore, scopedView } from "../../lifecycle/users/scope/scoped-view.ts";
 import { scopedChanges } from "./watch.ts";
+import { scopedOperations } from "./operations.ts";
 
 export function scopedReads(whole: ClusterControl, deps: ControlDeps, scope: Scope): ClusterControl {
   const store = scopedStore(deps.store, scope);
-  const [view, scoped] = [store.view(), createControl({ ...deps, store })];
+  const operations = scopedOperations(deps.operations, scope);
+  const [view, scoped] = [store.view(), createControl({ ...deps, store, operations })];
   return {
     ...scoped,
     getQuotaUse: whole.getQuotaUse,

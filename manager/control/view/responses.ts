@@ -31,6 +31,8 @@ import { file, network, node, tunnelSupport, protection } from "./objects.ts";
 import { listedBackupSummaries } from "./restore-tests.ts";
 import { certificateNote, listedRoutes } from "./routes.ts";
 import { type Reader, owns, visibleObject } from "./visible.ts";
+import type { ListOperationsResponse } from "../../../proto/gen/operations.ts";
+import { operation } from "./operations.ts";
 
 type Method = keyof Control.ControlService;
 type Response<M extends Method> = ReturnType<Control.ControlService[M]["responseDeserialize"]>;
@@ -73,6 +75,8 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
         }),
       ),
     }),
+  listOperations: (reader) => maskOf<ListOperationsResponse>()([], { operations: each(operation(reader)) }),
+  getOperation: operation,
   listVolumeOperations: () =>
     maskOf<ListVolumeOperationsResponse>()([], {
       operations: each(maskOf<PendingVolumeOperation>()(["kind", "volume", "hostname", "startedAtMs"], {})),

@@ -8,7 +8,7 @@ import {
   Maintenance_State as State,
 } from "../../../proto/gen/maintenance.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { maintenanceOf } from "../../../proto/model/maintenance/state.ts";
+import { maintenanceOf, STOP_REQUESTED } from "../../../proto/model/maintenance/state.ts";
 import type { ControlDeps } from "../../control/create-control.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
@@ -35,7 +35,7 @@ function end(tx: WriteTx, { finish, id }: EndMaintenanceRequest): MaintenanceRes
     throw preconditionError('that upgrade or reboot is not the current one: see "tsswarm system upgrade --status"');
   if (maintenance.upgrade !== undefined) (finish ? finishUpgrade : requestRollback)(tx);
   else if (finish) throw preconditionError("there is no upgrade to finish");
-  else if (maintenance.state === State.RUNNING) setMaintenance(tx, { ...maintenance, error: "stopped on request" });
+  else if (maintenance.state === State.RUNNING) setMaintenance(tx, { ...maintenance, error: STOP_REQUESTED });
   return statusOf(tx);
 }
 

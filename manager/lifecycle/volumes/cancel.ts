@@ -16,20 +16,11 @@ import type { Store } from "../../persistence/store/store.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 import { pendingConversionOf } from "../../mechanisms/volumes/conversion/jobs.ts";
 import { createJob } from "../../mechanisms/volumes/jobs.ts";
-import {
-  awaitsCancellation,
-  awaitsPromotion,
-  cancelFailover,
-} from "../../mechanisms/volumes/replicas/cancel-failover.ts";
-import {
-  CONFIRM_MS,
-  mayGrow,
-  pendingGrowthOf,
-  sizeCheckFor,
-  sizeCheckOf,
-} from "../../mechanisms/volumes/replicas/size-check.ts";
+import { cancelFailover } from "../../mechanisms/volumes/replicas/cancel-failover.ts";
+import { CONFIRM_MS, mayGrow, pendingGrowthOf, sizeCheckFor, sizeCheckOf } from "../../mechanisms/volumes/replicas/size-check.ts";
 import { committedChanges } from "../../mechanisms/calls/changes.ts";
 import { cancelVolumeMove } from "./move.ts";
+import { awaitsCancellation, awaitsPromotion } from "../../../proto/model/volume/epoch.ts";
 
 interface CancelDeps {
   readonly store: Store;

@@ -1,13 +1,12 @@
 // `volume operations`: the moves, failovers, restores, growths and conversions that are still pending.
 
 import type { PendingVolumeOperation } from "../../../proto/gen/volumes.ts";
-import { epochOf } from "../../../proto/model/volume/epoch.ts";
+import { epochOf, awaitsPromotion } from "../../../proto/model/volume/epoch.ts";
 import { isMoveActive } from "../../../proto/model/volume/move.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 import { isRestoring } from "../../mechanisms/volumes/backups/restores.ts";
 import { pendingConversionOf } from "../../mechanisms/volumes/conversion/jobs.ts";
 import { hostOf } from "../../mechanisms/volumes/copies.ts";
-import { awaitsPromotion } from "../../mechanisms/volumes/replicas/cancel-failover.ts";
 import { pendingGrowthOf } from "../../mechanisms/volumes/replicas/size-check.ts";
 import { compareText } from "../../../proto/base/text.ts";
 

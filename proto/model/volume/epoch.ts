@@ -27,3 +27,15 @@ export function lineageOf(copy: Copy): string {
 export function epochOf({ activation, disk }: Copy): number {
   return Math.max(activation?.epoch ?? 0, disk?.epoch ?? 0);
 }
+
+/** No staged copy has this ID, so the activation succeeds only if the replica is already promoted. */
+export const CANCELLED_PROMOTION = "cancelled";
+
+export function awaitsPromotion(copy: Copy): boolean {
+  const isPromotion = copy.activation?.stagedId === "" && diskStateOf(copy) === VolumeDisk_State.REPLICA;
+  return (isPromotion && awaitsActivation(copy)) || awaitsCancellation(copy);
+}
+
+export function awaitsCancellation(copy: Copy): boolean {
+  return awaitsActivation(copy) && copy.activation?.stagedId === CANCELLED_PROMOTION;
+}

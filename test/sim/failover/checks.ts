@@ -2,9 +2,8 @@
 // service allows.
 
 import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
-import { awaitsPromotion } from "../../../manager/mechanisms/volumes/replicas/cancel-failover.ts";
 import { defined } from "../../../proto/base/assert.ts";
-import { epochOf } from "../../../proto/model/volume/epoch.ts";
+import { epochOf, awaitsPromotion } from "../../../proto/model/volume/epoch.ts";
 import type { WorkloadDeps } from "../workload.ts";
 import type { Host } from "./host.ts";
 import { VOLUME, armedIn, homeIn } from "./world.ts";

@@ -2,11 +2,10 @@
 
 import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import { whyTooFewManagers } from "../../../manager/mechanisms/volumes/failover/standby.ts";
-import { awaitsPromotion } from "../../../manager/mechanisms/volumes/replicas/cancel-failover.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedServiceSpec, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
-import { epochOf } from "../../../proto/model/volume/epoch.ts";
+import { epochOf, awaitsPromotion } from "../../../proto/model/volume/epoch.ts";
 import { isReplica } from "../../../proto/model/volume/replica-health.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
 import { Operators } from "../operators.ts";

@@ -24,6 +24,7 @@ import { openTestHistory } from "../../support/manager/history.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
 import type { ApiCall } from "../../support/cli/scripted-api.ts";
 import { type CommandOutcome, type CommandSetup, runCommand } from "../../support/cli/run-command.ts";
+import { OPERATIONS } from "../../../manager/lifecycle/membership/operations.ts";
 
 const STEP_MS = 1_000;
 /** The same interval as a manager's history writer. */
@@ -55,6 +56,7 @@ export class FastCluster {
     this.historyStore = historyStore;
     this.#time = time;
     const control = createControl({
+      operations: OPERATIONS,
       store: authoredStore(store, "m1"),
       clock,
       random: this.random,

@@ -27,6 +27,7 @@ import { EpochCluster } from "./epoch-cluster.ts";
 import { ManualClock } from "../time/manual-clock.ts";
 import { LOCAL, clientOf } from "./network-control.ts";
 import { type CommandOutcome, runCommand } from "../cli/run-command.ts";
+import { OPERATIONS } from "../../../manager/lifecycle/membership/operations.ts";
 
 const ROUNDS_MAX = 2_000;
 
@@ -61,6 +62,7 @@ export class BackupCluster extends EpochCluster {
 
   get deps(): ControlDeps {
     return {
+      operations: OPERATIONS,
       store: this.store,
       clock: this.#clock,
       random: this.#random,

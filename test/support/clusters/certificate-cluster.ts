@@ -19,6 +19,7 @@ import { normalizeService } from "../../../proto/model/objects.ts";
 import type { NormalizedCertificate } from "../../../proto/model/routes/certificates.ts";
 import { memoryStore, webSpec } from "../manager/cluster-state.ts";
 import { LOCAL } from "./network-control.ts";
+import { OPERATIONS } from "../../../manager/lifecycle/membership/operations.ts";
 
 export const HOST = "shop.example.com";
 
@@ -35,6 +36,7 @@ export class CertificateCluster {
   constructor(clock: Clock, store: Store = memoryStore(clock)) {
     [this.#clock, this.store] = [clock, store];
     this.control = createControl({
+      operations: OPERATIONS,
       store,
       clock,
       random: seededRandom(8),

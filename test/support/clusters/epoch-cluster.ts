@@ -5,7 +5,6 @@ import assert from "node:assert/strict";
 import { failoverVolume } from "../../../manager/lifecycle/volumes/failover/failover.ts";
 import { useVolume } from "../../../manager/lifecycle/volumes/use.ts";
 import { WITHDRAWN } from "../../../manager/mechanisms/volumes/epochs/withdraw.ts";
-import { CANCELLED_PROMOTION } from "../../../manager/mechanisms/volumes/replicas/cancel-failover.ts";
 import { endReport, storeReports, withAbsent } from "../../../manager/mechanisms/volumes/reports.ts";
 import { NodeStatus_State, VolumeSupport } from "../../../proto/gen/objects.ts";
 import type { Mount, VolumePolicy } from "../../../proto/gen/specs.ts";
@@ -25,6 +24,7 @@ import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts
 import { sizedOptions, sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
 import { mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
 import { VolumeCluster, local } from "./volume-cluster.ts";
+import { CANCELLED_PROMOTION } from "../../../proto/model/volume/epoch.ts";
 
 const { ACTIVE, REPLICA, RETIRED } = VolumeDisk_State;
 const ROUNDS_MAX = 500;

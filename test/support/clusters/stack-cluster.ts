@@ -22,6 +22,7 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 import { LOCAL, clientOf } from "./network-control.ts";
+import { OPERATIONS } from "../../../manager/lifecycle/membership/operations.ts";
 
 const ROUNDS_MAX = 5_000;
 
@@ -37,6 +38,7 @@ export class StackCluster {
   /** The plugins that each node lists on request. Undefined stands for a node that is too old to list them. */
   readonly drivers: Map<string, readonly string[] | undefined> = new Map();
   readonly control: ClusterControl = createControl({
+    operations: OPERATIONS,
     store: this.fake.store,
     clock: systemClock,
     random: seededRandom(1),

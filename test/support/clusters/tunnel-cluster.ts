@@ -20,6 +20,7 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { addCluster, addNode, memoryStore } from "../manager/cluster-state.ts";
 import { ManualClock, settled } from "../time/manual-clock.ts";
 import { LOCAL } from "./network-control.ts";
+import { OPERATIONS } from "../../../manager/lifecycle/membership/operations.ts";
 
 export interface Agent {
   readonly table: NetworkTableCopy;
@@ -45,6 +46,7 @@ export class TunnelCluster {
     this.#newDispatcher = () => new Dispatcher({ store, clock, random, logger: silentLogger, streams, hosts });
     this.dispatcher = this.#newDispatcher();
     this.control = createControl({
+      operations: OPERATIONS,
       store,
       clock,
       random,

@@ -44,6 +44,14 @@ export function auditedControl(
       else await deps.audit.operation(context.caller, { action: "reboot", target: "", detail: "cancel" });
       return response;
     },
+    cancelOperation: async (request, context) => {
+      // The leader calls endMaintenance itself, so the entry above is not written.
+      const { id, kind } = await control.getOperation(request, context);
+      const response = await control.cancelOperation({ ref: id }, context);
+      if (kind === "upgrade" || kind === "reboot")
+        await deps.audit.operation(context.caller, { action: kind, target: id, detail: "cancel" });
+      return response;
+    },
     acceptRisk: async (request, context) => {
       const response = await control.acceptRisk(request, context);
       const action = request.undo ? "risk-unaccept" : "risk-accept";

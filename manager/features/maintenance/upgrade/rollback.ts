@@ -8,7 +8,7 @@ import {
   MaintenanceStep_State as Step,
   Maintenance_State as State,
 } from "../../../../proto/gen/maintenance.ts";
-import { isRestarting, revertibleUpgrade } from "../../../../proto/model/maintenance/state.ts";
+import { isRestarting, revertibleUpgrade, ROLLBACK_REQUESTED } from "../../../../proto/model/maintenance/state.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { isConnected, restartBlocker } from "../restart.ts";
 import { type Run, current, isStalled, patchStep, progressOf, setState, setStep } from "../run.ts";
@@ -25,7 +25,7 @@ export function requestRollback(tx: WriteTx): void {
   if (revertibleUpgrade(tx) === undefined)
     throw preconditionError(`the upgrade to ${upgradeOf(tx).version} has ended, and can no longer be rolled back`);
   for (const step of steps) if (step.state === Step.FAILED) setStep(tx, step, Step.DONE);
-  setState(tx, State.ROLLING_BACK, error || "a rollback was requested");
+  setState(tx, State.ROLLING_BACK, error || ROLLBACK_REQUESTED);
 }
 
 export function rollBack(run: Run): void {

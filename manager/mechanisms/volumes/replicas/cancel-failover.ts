@@ -2,9 +2,14 @@
 // done but not reported. Without one, the failover stays pending until the node has said whether it is too late.
 
 import { preconditionError } from "../../../../proto/base/errors.ts";
-import { VolumeDisk_State } from "../../../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
-import { awaitsActivation, diskStateOf, epochOf } from "../../../../proto/model/volume/epoch.ts";
+import {
+  awaitsActivation,
+  epochOf,
+  CANCELLED_PROMOTION,
+  awaitsCancellation,
+  awaitsPromotion,
+} from "../../../../proto/model/volume/epoch.ts";
 import { isReplica } from "../../../../proto/model/volume/replica-health.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { hostOf } from "../copies.ts";
@@ -14,18 +19,6 @@ import { checkNoOperation } from "../epochs/busy.ts";
 import { activationErrorOf, epochJobsOf } from "../epochs/jobs.ts";
 import { canUndo, isIntact, isUndoSuspended, undoActivation } from "../epochs/undo.ts";
 import { withCompanions } from "./companions.ts";
-
-/** No staged copy has this ID, so the activation succeeds only if the replica is already promoted. */
-export const CANCELLED_PROMOTION = "cancelled";
-
-export function awaitsPromotion(copy: NormalizedVolumeCopy): boolean {
-  const isPromotion = copy.activation?.stagedId === "" && diskStateOf(copy) === VolumeDisk_State.REPLICA;
-  return (isPromotion && awaitsActivation(copy)) || awaitsCancellation(copy);
-}
-
-export function awaitsCancellation(copy: NormalizedVolumeCopy): boolean {
-  return awaitsActivation(copy) && copy.activation?.stagedId === CANCELLED_PROMOTION;
-}
 
 /** Also takes back the other volumes of the same tasks. Throws FailedPrecondition. */
 export function cancelFailover(tx: WriteTx, replica: NormalizedVolumeCopy): void {

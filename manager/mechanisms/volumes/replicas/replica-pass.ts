@@ -5,7 +5,7 @@
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { equalValues } from "../../../../proto/base/equal.ts";
 import { restoreHoldOf } from "../../../../proto/model/restore.ts";
-import { lineageOf } from "../../../../proto/model/volume/epoch.ts";
+import { lineageOf, awaitsCancellation } from "../../../../proto/model/volume/epoch.ts";
 import { hasFailed } from "../../../../proto/model/volume/jobs.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
 import { type NewId, type Pass, type Run, type StepResult, earlier, visit } from "../../../passes/pass.ts";
@@ -16,7 +16,7 @@ import { activateCopy, activationWrites } from "../epochs/activate.ts";
 import { operationOn } from "../epochs/busy.ts";
 import { awaitedReports } from "../epochs/conflicts.ts";
 import { createJob } from "../jobs.ts";
-import { awaitsCancellation, continueCancellation } from "./cancel-failover.ts";
+import { continueCancellation } from "./cancel-failover.ts";
 import { type DesiredJob, type Source, desiredJobs, isReplicaJob, sourcesOf } from "./jobs.ts";
 import { checkedTimeOf, mayGrow, pendingGrowthOf, sizeCheckFor, sizeCheckOf } from "./size-check.ts";
 

@@ -42,6 +42,7 @@ export function checkedTimeOf(check: NormalizedVolumeJob, { disk, missing }: Nor
   return missing || totalBytes <= (disk?.capacityBytes ?? 0) ? changedAtMs : Infinity;
 }
 
-function sizeOf({ work }: VolumeJob): number {
+/** The size that a resize job requests, or 0 for any other job. */
+export function sizeOf({ work }: VolumeJob): number {
   return work?.$case === "resize" ? work.value.capacityBytes : 0;
 }

@@ -164,6 +164,7 @@ const CHANGES: Requests = {
   steerUpdate: web,
   setRouteMaintenance: (t) => ({ ref: t.host, enabled: true }),
   cancelDeployment: stack,
+  cancelOperation: () => ({ ref: "deploy-" }),
   postponeExpiry: stack,
   getStackVersions: stack,
   deployStack: (t) =>
@@ -214,6 +215,7 @@ export const OWN_FAILURES: Readonly<Record<string, RegExp>> = {
   replaceVolume: /has no directory volume/,
   steerUpdate: /nothing to pause/,
   cancelDeployment: /has no deploy/,
+  cancelOperation: /not found/,
 };
 
 /** For the calls that only read, or are for admins. A message ignores the fields that it does not have. */

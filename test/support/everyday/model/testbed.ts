@@ -17,6 +17,7 @@ import { type Directories, MOUNTS, VOLUME_IMAGE } from "../mounts.ts";
 import type { Access, Testbed } from "../testbed.ts";
 import { ModelCluster } from "./cluster.ts";
 import { DIRS } from "./disk.ts";
+import { OPERATIONS } from "../../../../manager/lifecycle/membership/operations.ts";
 
 const TICK_MS = 1_000;
 /** Longer than any delay of the leader in these sequences. */
@@ -39,6 +40,7 @@ export class ModelTestbed implements Testbed {
     const clock = new ManualClock(cluster.fake.nowMs);
     const instant = { ...systemClock, now: () => cluster.fake.nowMs, sleep: () => Promise.resolve() };
     const control = createControl({
+      operations: OPERATIONS,
       store: cluster.fake.store,
       clock,
       random: seededRandom(seed),

@@ -22,6 +22,7 @@ import type { CallContext } from "../../../../proto/rpc/caller.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { addNode, memoryStore, webSpec } from "../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { OPERATIONS } from "../../../../manager/lifecycle/membership/operations.ts";
 
 const LOCAL: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 const { PAUSE, PROMOTE, RESUME } = SteerUpdateRequest_Action;
@@ -39,6 +40,7 @@ async function bench(): Promise<Bench> {
   for (const id of ["n1", "n2"]) await addNode(store, id);
   const leader = { nodeId: "n1", addr: "10.0.0.1:2377", isLeader: true, isReachable: true, isLearner: false };
   const control = createControl({
+    operations: OPERATIONS,
     store,
     clock,
     random: seededRandom(5),

@@ -31,6 +31,7 @@ import {
   memoryStore,
   webSpec,
 } from "../../../support/manager/cluster-state.ts";
+import { OPERATIONS } from "../../../../manager/lifecycle/membership/operations.ts";
 
 const LOCAL: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 const WORKER: CallContext = {
@@ -45,6 +46,7 @@ async function set(
   const store = memoryStore(clock);
   await addCluster(store);
   const control = createControl({
+    operations: OPERATIONS,
     store,
     clock,
     random: seededRandom(3),

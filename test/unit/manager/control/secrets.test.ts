@@ -25,6 +25,7 @@ import { newUserKey } from "../../../support/manager/users.ts";
 import { SetSsoRequest, SignInRequest } from "../../../../proto/gen/sso.ts";
 import { RunServiceRequest } from "../../../../proto/gen/one-off.ts";
 import { openWorld } from "../features/readiness/world.ts";
+import { OPERATIONS } from "../../../../manager/lifecycle/membership/operations.ts";
 
 const OPERATOR: Caller = { kind: "local" };
 const WORKER: Caller = { kind: "node", nodeId: "n1", role: "worker", clusterId: "c1", addr: "10.0.0.2:1" };
@@ -121,6 +122,9 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   watchRun: { ref: "service" },
   dialNode: (async function* () {})(),
   listVolumeOperations: {},
+  listOperations: {},
+  getOperation: { ref: "deploy-" },
+  cancelOperation: { ref: "deploy-" },
   cancelVolumeOperation: { kind: "move", volume: "data" },
   listClusterVolumes: { filters: [], sizes: false },
   useVolume: { name: "data", nodeRef: "node", serviceRef: "", force: false },
@@ -238,6 +242,7 @@ for (const caller of [OPERATOR, WORKER]) {
         (tx[`${kind}s` as const] as Writes<{ readonly id: string }>).create(secretive(kind));
     });
     const control = createControl({
+      operations: OPERATIONS,
       store,
       clock,
       random: seededRandom(3),

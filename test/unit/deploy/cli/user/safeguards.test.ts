@@ -10,6 +10,7 @@ import { runCommand } from "../../../../support/cli/run-command.ts";
 import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { addCluster, addNode, memoryStore } from "../../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
+import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
 
 /** Each node supports user namespaces or not. */
 async function open(nodes: Record<string, boolean> = { m1: true }) {
@@ -20,6 +21,7 @@ async function open(nodes: Record<string, boolean> = { m1: true }) {
     await addNode(store, hostname, { description: NodeDescription.create({ hostname, userNamespaces }) });
   const control = clientOf(
     createControl({
+      operations: OPERATIONS,
       ...sources,
       store,
       userAuthority: new UserAuthority(sources),

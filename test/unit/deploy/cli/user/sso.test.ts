@@ -27,6 +27,7 @@ import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { addCluster, memoryStore } from "../../../../support/manager/cluster-state.ts";
 import { newUserKey } from "../../../../support/manager/users.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
+import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
 
 const SET = "sso set --issuer https://id.example/o/swarm/ --client-id swarm --client-secret-file -";
 
@@ -40,6 +41,7 @@ async function open(t: TestContext) {
   const store = memoryStore(clock);
   await addCluster(store);
   const control = createControl({
+    operations: OPERATIONS,
     ...sources,
     store,
     userAuthority: new UserAuthority(sources),

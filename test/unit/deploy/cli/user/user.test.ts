@@ -15,6 +15,7 @@ import { addCluster, memoryStore } from "../../../../support/manager/cluster-sta
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
 import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/cli/run-command.ts";
+import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
 
 type Run = (line: string, setup?: CommandSetup) => Promise<CommandOutcome>;
 
@@ -24,6 +25,7 @@ async function userCommand(gate?: LevelGate): Promise<Run> {
   await addCluster(store);
   const control = clientOf(
     createControl({
+      operations: OPERATIONS,
       ...sources,
       store,
       userAuthority: new UserAuthority(sources),

@@ -36,6 +36,7 @@ import { addNode } from "../../../../support/manager/cluster-state.ts";
 import { MemorySink } from "../../../../support/agent/memory-sink.ts";
 import { createTestUser } from "../../../../support/manager/users.ts";
 import { because } from "../../../../../proto/base/reason.ts";
+import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
 
 export type Role = "viewer" | "limited" | "other" | "owner" | "admin";
 
@@ -98,6 +99,7 @@ export async function markedCluster(): Promise<MarkedCluster> {
   const { clock, random, store } = cluster;
   const redis = new FailingRedis();
   const deps: ControlDeps = {
+    operations: OPERATIONS,
     clock,
     random,
     redis,

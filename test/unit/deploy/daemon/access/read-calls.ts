@@ -32,6 +32,8 @@ export const CONTROL: Readonly<Record<string, readonly object[]>> = {
   listNodes: [ALL],
   getNode: [{ ref: "m1" }],
   listVolumeOperations: [{}],
+  listOperations: [{}],
+  getOperation: [{ ref: "deploy-" }],
   listClusterVolumes: [{ ...ALL, sizes: true }],
   listBackupStates: [{ destination: "" }],
   listBackupSummaries: [{ destination: "" }],

@@ -22,6 +22,7 @@ import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../../../proto/rpc/stack-messages.ts";
 import type { Role } from "./marked-cluster.ts";
 import { CONTROL, EVENTS, LOCAL, ROUTE_CALLS, daemon, failed, marked, rpc, viewable } from "./read-calls.ts";
+import { operationId } from "../../../../../manager/operations/source.ts";
 
 const { as, cluster, control } = marked;
 const { store } = cluster;
@@ -139,6 +140,9 @@ const service = ({ stack }: Names): object => ({ ref: `${stack}_web` });
 const file = ({ stack }: Names): object => ({ kind: FileKind.SECRET, ref: `${stack}_key` });
 const volume = ({ stack }: Names): object => ({ volume: `${stack}_data` });
 const record = ({ stack }: Names): object => ({ ref: `${stack}_data-restore` });
+const operation = ({ stack }: Names): { ref: string } => ({
+  ref: operationId("restore", { key: `${stack}_data-restore` }),
+});
 const ofStack = ({ stack }: Names): object => ({ stack });
 const enter =
   (kind: object) =>
@@ -158,6 +162,8 @@ const AIMED: Readonly<Record<string, (names: Names) => object>> = {
   listBackupSummaries: volume,
   stats: ({ stack }) => ({ serviceRefs: [`${stack}_web`] }),
   cancelVolumeOperation: (names) => ({ ...volume(names), kind: "growth" }),
+  getOperation: operation,
+  cancelOperation: operation,
   listStackVolumes: ofStack,
   removeStackVolume: ({ stack }) => ({ name: `${stack}_data` }),
   listBackupDestinations: NO_SUBJECT,
@@ -208,7 +214,10 @@ test("every call answers for a hidden object as it does for a missing one", asyn
     if (permissionOf(rule) !== "deploy" && AIMED[name] === undefined) continue;
     const aimed = defined(AIMED[name], `a request for ${name}`);
     const hidden = await ask("other", name, aimed({ stack: "shop", task: failed.id }));
-    const renamed = hidden.replaceAll(/shop|site/g, "none").replaceAll(failed.id, missing.task);
+    const renamed = hidden
+      .replaceAll(/shop|site/g, "none")
+      .replaceAll(failed.id, missing.task)
+      .replaceAll(operation({ stack: "shop", task: "" }).ref, operation(missing).ref);
     const expected = await ask("other", name, aimed(missing));
     if (renamed !== expected) differing.push(`${name}: ${hidden} instead of ${expected}`);
   }

@@ -17,6 +17,7 @@ import { runCommand } from "../../../../support/cli/run-command.ts";
 import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { addCluster, memoryStore } from "../../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
+import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
 
 async function open() {
   const sources = { clock: new ManualClock(Date.now()), random: seededRandom(1) };
@@ -25,6 +26,7 @@ async function open() {
   const control = {
     ...clientOf(
       createControl({
+        operations: OPERATIONS,
         ...sources,
         store,
         userAuthority: new UserAuthority(sources),

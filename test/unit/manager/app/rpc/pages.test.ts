@@ -27,6 +27,7 @@ import {
   memoryStore,
   webSpec,
 } from "../../../../support/manager/cluster-state.ts";
+import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
 
 const never = new AbortController().signal;
 const list = { filters: [] };
@@ -40,6 +41,7 @@ async function withControl(
   const store = memoryStore(systemClock);
   await addCluster(store);
   const handlers = createControl({
+    operations: OPERATIONS,
     store,
     clock: systemClock,
     random: seededRandom(3),

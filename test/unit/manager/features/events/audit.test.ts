@@ -12,6 +12,7 @@ import { RegistryLogin } from "../../../../../proto/gen/specs.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { addCluster, memoryStore, webSpec } from "../../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
+import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
 
 const ALICE = { ...LOCAL, caller: { kind: "local", user: "alice" } } as const;
 
@@ -22,6 +23,7 @@ async function open() {
   const entries: string[] = [];
   auditChanges(store, 0, ({ action, detail, target, user }) => entries.push([user, action, target, detail].join("|")));
   const control = createControl({
+    operations: OPERATIONS,
     clock,
     random: seededRandom(1),
     store: authoredStore(store, "m1"),

@@ -24,6 +24,7 @@ import { unixChannel } from "../../../../../proto/rpc/channel.ts";
 import type { Client } from "../../../../../proto/rpc/methods.ts";
 import { RpcServer } from "../../../../../proto/rpc/server.ts";
 import { addCluster, addNode, addTask, memoryStore } from "../../../../support/manager/cluster-state.ts";
+import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
 
 const never = new AbortController().signal;
 const EXIT: StreamFrame = { frame: { $case: "exit", value: { code: 7 } } };
@@ -60,6 +61,7 @@ async function withCluster(
   const streams = new StreamBroker({ clock: systemClock, random });
   const dispatcher = new Dispatcher({ store, clock: systemClock, random, logger: silentLogger, streams });
   const control = createControl({
+    operations: OPERATIONS,
     store,
     clock: systemClock,
     random,

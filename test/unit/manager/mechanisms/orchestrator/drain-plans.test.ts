@@ -30,6 +30,7 @@ import { COPYING, MoveCluster, STARTING } from "../../../../support/clusters/mov
 import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { runCommand } from "../../../../support/cli/run-command.ts";
 import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
+import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
 
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
 const NODES = ["a", "b", "c", "d"];
@@ -100,6 +101,7 @@ async function run(
   const clock = { ...systemClock, now: () => cluster.nowMs, sleep: () => Promise.resolve() };
   const deps = { clock, random: seededRandom(cluster.view.version), logger: silentLogger };
   const control = createControl({
+    operations: OPERATIONS,
     ...deps,
     store: cluster.store,
     members: () => members,

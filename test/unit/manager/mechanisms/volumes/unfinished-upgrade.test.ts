@@ -19,6 +19,7 @@ import { declaredMounts } from "../../../../../proto/model/volume/anonymous.ts";
 import { AutoscaleSimulation } from "../../../../support/clusters/autoscale-simulation.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { VolumeCluster } from "../../../../support/clusters/volume-cluster.ts";
+import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
 
 const FILES = { path: "./app.db", stack: "shop", content: "c", privateCopy: true };
 const COPY = Mount.create({
@@ -236,6 +237,7 @@ test("a host path without replicas gets its home when the upgrade finishes, and 
 test("a removal that would forget where a host path's data is needs a confirmation until the upgrade finishes", async () => {
   const cluster = new Upgrading();
   const control = createControl({
+    operations: OPERATIONS,
     store: cluster.store,
     clock: systemClock,
     random: seededRandom(1),
