@@ -17,7 +17,13 @@ import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 import { pendingConversionOf } from "../../mechanisms/volumes/conversion/jobs.ts";
 import { createJob } from "../../mechanisms/volumes/jobs.ts";
 import { cancelFailover } from "../../mechanisms/volumes/replicas/cancel-failover.ts";
-import { CONFIRM_MS, mayGrow, pendingGrowthOf, sizeCheckFor, sizeCheckOf } from "../../mechanisms/volumes/replicas/size-check.ts";
+import {
+  CONFIRM_MS,
+  mayGrow,
+  pendingGrowthOf,
+  sizeCheckFor,
+  sizeCheckOf,
+} from "../../mechanisms/volumes/replicas/size-check.ts";
 import { committedChanges } from "../../mechanisms/calls/changes.ts";
 import { cancelVolumeMove } from "./move.ts";
 import { awaitsCancellation, awaitsPromotion } from "../../../proto/model/volume/epoch.ts";

@@ -11,7 +11,13 @@ import type {
   NormalizedRestoreTest,
   NormalizedVolumeRestore,
 } from "../../../../proto/model/volume/objects.ts";
-import { type Described, type OperationSource, type Outcome, type Subject, subject } from "../../../operations/source.ts";
+import {
+  type Described,
+  type OperationSource,
+  type Outcome,
+  type Subject,
+  subject,
+} from "../../../operations/source.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { isRunning } from "../backups/runs.ts";
 import { hostOf } from "../copies.ts";

@@ -4,7 +4,12 @@
 import { isReason } from "../../../../proto/base/reason.ts";
 import { printBytes } from "../../../../proto/base/units.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
-import { awaitsActivation, awaitsCancellation, awaitsPromotion, epochOf } from "../../../../proto/model/volume/epoch.ts";
+import {
+  awaitsActivation,
+  awaitsCancellation,
+  awaitsPromotion,
+  epochOf,
+} from "../../../../proto/model/volume/epoch.ts";
 import { hasFailed } from "../../../../proto/model/volume/jobs.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
 import {

@@ -5,7 +5,13 @@ import { VolumeMove_Phase as Phase } from "../../../../proto/gen/volume-moves.ts
 import { awaitsActivation } from "../../../../proto/model/volume/epoch.ts";
 import { hasMoveFailed, isBeforeCommit, isMoveActive } from "../../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../../proto/model/volume/objects.ts";
-import { type Described, type OperationSource, type Outcome, type Running, subject } from "../../../operations/source.ts";
+import {
+  type Described,
+  type OperationSource,
+  type Outcome,
+  type Running,
+  subject,
+} from "../../../operations/source.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { copyId } from "../copies.ts";
 
