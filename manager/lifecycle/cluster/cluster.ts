@@ -85,7 +85,11 @@ export async function updateCluster(
   return redactFor(context, "cluster", theCluster(store.view()));
 }
 
-/** A user's choice prevails over what nodes report after a restore. Clients also send the values that they have read. */
+/**
+ * After a restore, the leader learns from the nodes' reports whether the data path was encrypted, unless a user has
+ * chosen the setting by then. This records such a choice. Clients send back the values that they have read, so an
+ * unchanged value counts only with `setsEncryption`.
+ */
 function withChosenEncryption(
   { restoredProtection, spec: before }: NormalizedCluster,
   { setsEncryption, spec }: UpdateClusterRequest,

@@ -1,7 +1,7 @@
 // Limits what can be stored to the format level of the oldest manager. An unreachable manager counts with the version
 // that it last reported, to this manager or in the store, and one that never reported counts as the first release. A
-// level that the state already needs is always allowed, since older managers are locked out
-// (replication/level-guard.ts). An upgrade holds the level of its oldest node for as long as it can be rolled back.
+// level that the state already needs is always allowed, since older managers are locked out (level-guard.ts). While an
+// upgrade can still be rolled back, the level stays at that of the oldest node from before the upgrade.
 
 import { plural } from "../../../proto/base/text.ts";
 import type { Feature } from "../../../proto/model/feature-finder.ts";

@@ -118,7 +118,8 @@ async function join(
 async function leave(options: MembershipOptions, { caller, signal }: CallContext): Promise<Record<string, never>> {
   const { clock, log, logger, store } = options;
   const nodeId = managerOf(caller);
-  // The node leaves in any case, and must not stay a member.
+  // This manager may hold the only copy of some project files, so the others get a short time to copy them. The node
+  // leaves whatever the answer is, so a failed copy must not keep it in the Raft group.
   const deadline = { clock, ms: HAND_OVER_MS, what: "copying project files", parent: signal };
   await withDeadline(deadline, async (until) => options.beforeDemotion?.(nodeId, until)).catch((error: unknown) => {
     if (signal.aborted || !isSwarmError(error)) throw error;

@@ -45,7 +45,7 @@ export function roleActions(view: RoleView): readonly RoleAction[] {
   const actions: RoleAction[] = nodes.flatMap((node) => roleAction(node, view) ?? []);
   for (const { nodeId, raftId, isSelf } of members)
     if (!known.has(nodeId) && !isSelf) actions.push({ kind: "removeMember", nodeId, raftId });
-  // The quorum may need a working voter until a dead one is removed.
+  // Unreachable members are removed first, because until they are gone, the quorum may need every working voter.
   const works = ({ nodeId }: RoleAction): number =>
     Number(members.some((each) => each.nodeId === nodeId && each.reachable));
   const [change] = actions
@@ -85,8 +85,9 @@ export function roleAction(node: NormalizedNode, view: RoleView): RoleAction | u
 }
 
 /**
- * Whether a learner that has caught up may become a voter now. Beside a dead one of three voters, it would raise the
- * quorum to three, and its own failure would stop the cluster. It therefore waits until that voter returns or is removed.
+ * Whether a learner that has caught up may become a voter now. If one of three voters is dead, a fourth raises the
+ * quorum to three, so the failure of any working voter, including the new one, would stop the cluster. The learner
+ * therefore waits until the dead voter returns or is removed.
  */
 function mayVote(nodeId: string, { members, nodes, replacement }: RoleView): boolean {
   const voters = members.filter(({ isLearner }) => !isLearner);
@@ -98,9 +99,9 @@ function mayVote(nodeId: string, { members, nodes, replacement }: RoleView): boo
   const silent = voters.filter(({ reachable }) => !reachable);
   if (nodeId === heldId || !silent.every(stays)) return false;
   if (silent.length === 0 || voters.length - silent.length > (voters.length + 1) / 2) return true;
-  // A working voter cannot leave until another takes its place.
+  // A working voter is being demoted, and cannot leave until this learner takes its place.
   if (!voters.every(stays)) return true;
-  // Two more voters let the cluster survive another failure.
+  // One more voter would not help, but two together let the cluster survive another failure.
   const ready = members.filter((each) => each.isLearner && each.isCaughtUp && each.reachable && stays(each));
   return ready.filter((each) => each.nodeId !== heldId).length > 1;
 }

@@ -5,7 +5,10 @@ import { withDueTimes } from "../../mechanisms/volumes/backups/runs.ts";
 import { allSchedules } from "../../mechanisms/volumes/backups/schedules.ts";
 import type { Migration } from "./migration.ts";
 
-/** Such a state has one due time for all its schedules. A backup that was due then is still owed. */
+/**
+ * A backup state of 0.3.0 has one due time for all its schedules. Each schedule gets its first run at or after that
+ * time, so that a backup that was already due is not skipped.
+ */
 export const BACKUP_SCHEDULES: Migration = {
   name: "backup schedules",
   level: 5,

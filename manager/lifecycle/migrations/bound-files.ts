@@ -1,5 +1,6 @@
-// Lists the writable files that `up` of 0.4.0 copied for each task, where a node of 0.4.0 would delete them. Other nodes
-// move a changed copy to a volume (proto/model/volume/kept-copies.ts).
+// `up` of 0.4.0 gave each task its own copy of a writable bound file, and a node of 0.4.0 deletes that copy with the
+// task. This lists the services with such tasks. Newer nodes move a changed copy to a volume
+// (proto/model/volume/kept-copies.ts).
 
 import { privateCopiesOf } from "../../mechanisms/volumes/private-copies.ts";
 import { liveServices } from "../../persistence/store/lookups.ts";

@@ -4,7 +4,10 @@ import { type ClusterSpec, VolumePolicy } from "../../../proto/gen/specs.ts";
 import { tunnelPortOf } from "../../../proto/model/network/encryption.ts";
 import type { Changes, Migration } from "./migration.ts";
 
-/** Their tasks used to start without their data. Waiting stops no running task, so the old default is not recorded. */
+/**
+ * Without a volume policy, a task started without its data if that was unavailable. Such a cluster gets the new
+ * default, because waiting for a volume stops no running task.
+ */
 export const WAIT_FOR_VOLUMES: Migration = {
   name: "volume policy",
   level: 5,
@@ -12,7 +15,9 @@ export const WAIT_FOR_VOLUMES: Migration = {
   changes: settings(({ onVolumeUnavailable }) => ({ onVolumeUnavailable: onVolumeUnavailable ?? VolumePolicy.WAIT })),
 };
 
-/** Isolation would cut the connections between services that share no network. */
+/**
+ * An older cluster keeps isolation off, because it would cut the connections between services that share no network.
+ */
 export const ISOLATION_OFF: Migration = {
   name: "network isolation",
   level: 5,
@@ -29,7 +34,10 @@ export const ISOLATION_OFF: Migration = {
   },
 };
 
-/** Encryption would cut off nodes whose firewall blocks its port. An absent setting already means off. */
+/**
+ * An older cluster stays unencrypted, because encryption would cut off nodes whose firewall blocks the tunnel's port.
+ * An absent setting already means off, so nothing is written.
+ */
 export const ENCRYPTION_OFF: Migration = {
   name: "data path encryption",
   level: 5,

@@ -32,7 +32,10 @@ export const OPEN_PORTS: Migration = {
   },
 };
 
-/** Records that the tasks' host ports are open, so that closing one replaces its task. The specs must agree by now. */
+/**
+ * Records in each live task that its host ports are open, so that closing one later replaces the task. It must run
+ * after `OPEN_PORTS`, which records the same in the specs.
+ */
 export const OPEN_HOST_PORTS: Migration = {
   name: "tasks that bypass the firewall",
   level: 5,
@@ -42,7 +45,10 @@ export const OPEN_HOST_PORTS: Migration = {
   },
 };
 
-/** Routers obeyed the firewall in 0.4.0, which may be all that keeps a route private. */
+/**
+ * In 0.4.0, routers did not open their ports in the firewall, and that may be all that keeps a route private. A cluster
+ * that has routes therefore keeps this behavior.
+ */
 export const CLOSED_ROUTERS: Migration = {
   name: "routers behind the firewall",
   level: 5,

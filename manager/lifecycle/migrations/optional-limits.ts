@@ -37,7 +37,8 @@ export const OPTIONAL_LIMITS: Migration = {
 function mayNeedUnfitNode(view: ReadTx, { id, spec: { task } }: NormalizedService): boolean {
   const kinds = limitKindsIn(limitValuesOf(task.limits));
   if (kinds.length === 0) return false;
-  // A node may be upgraded, or report to this leader, only after the migration.
+  // A node may be upgraded, or report to this leader, only after the migration, so one that has not reported which
+  // limits it supports counts as unfit.
   const isFit = (node: NormalizedNode): boolean =>
     node.description.limitSupport !== undefined && unenforcedOn(node, kinds).length === 0;
   const copies = task.container.mounts.flatMap(({ source }) => view.volumes.byName(source));

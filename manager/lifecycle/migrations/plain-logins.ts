@@ -44,10 +44,10 @@ export const PLAIN_LOGINS: Migration = {
   },
 };
 
-/** Leaves out a route that says so with tls=none. */
+/** Whether the route is served over plain HTTP. One with tls=none does not count, because it needs no exemption. */
 function servesPlainHttp(view: ReadTx, route: RouteConfig): boolean {
   if (route.tls === RouteConfig_Tls.NONE || route.http === RouteConfig_Http.REDIRECT) return false;
-  // At time 0, no certificate has expired. Routers redirect to one that has, too.
+  // Routers redirect to HTTPS even if the certificate has expired, so the status is taken at time 0, when none has.
   const lacksCertificate = (host: string): boolean =>
     certificateStatus(view, route, host, 0).state !== CertificateStatus_State.VALID;
   return route.http === RouteConfig_Http.ALLOW || route.hosts.some(lacksCertificate);

@@ -16,7 +16,10 @@ import type { Migration } from "./migration.ts";
 /** Leaves room for the cluster's object, which is written when the level rises. */
 const CHANGES_MAX = DEFAULTS.transactionChangesMax / 2;
 
-/** It locks out older managers, which would write more objects in their old forms. */
+/**
+ * Raising `migratedLevel` needs this feature. It locks out older managers, which would write more objects in their old
+ * forms.
+ */
 export const END_OF_MIGRATIONS: Feature = { ...MIGRATED_LEVEL, level: LEVEL };
 
 interface Work {

@@ -46,7 +46,8 @@ function* missingCopies(view: ReadTx): Generator<NormalizedRegistryCredential> {
       if (!specsOf(service).some(({ task }) => registriesOf(task.container).has(registry))) continue;
       const own = view.registryCredentials.byService(service.id).filter(({ spec }) => spec.registry === registry);
       for (const { id, meta, spec } of fallbacks) {
-        // Its own credentials may have been revoked since a later deploy, but hardly since an earlier one.
+        // A service whose own credentials are older than the shared ones may have relied on the shared ones, because
+        // its own may have been revoked in between. One whose own are newer and have worked needs no copy.
         const hasNewer = own.some((one) => hasSucceeded(one) && one.meta.createdAtMs >= meta.createdAtMs);
         if (hasNewer || [...own, ...shared].some((one) => isSameCredential(one.spec, spec))) continue;
         yield {

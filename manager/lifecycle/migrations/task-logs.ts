@@ -1,5 +1,5 @@
-// Keeps the tasks that were created before 0.3.0, whose service has since gained the log settings that their release
-// dropped. Releases 0.3.0 and 0.4.0 counted them as up to date.
+// Releases before 0.3.0 dropped the log settings of a service, so a task from then lacks those that its service has
+// gained since. Releases 0.3.0 and 0.4.0 counted such a task as up to date, and this keeps it from being replaced.
 
 import { equalValues } from "../../../proto/base/equal.ts";
 import { LogConfig } from "../../../proto/gen/specs.ts";
@@ -13,7 +13,10 @@ import { liveServices } from "../../persistence/store/lookups.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 import type { Migration } from "./migration.ts";
 
-/** Such a task gets its service's version. `defaultLog` marks every task as done, so later changes replace it. */
+/**
+ * Such a task gets its service's spec version. Every task also gets a `defaultLog`, which marks it as migrated, so that
+ * a later change of the log settings does replace it.
+ */
 export const TASK_LOGS: Migration = {
   name: "tasks without log settings",
   level: 5,
@@ -45,7 +48,11 @@ function lacksLogConfig(task: NormalizedTask, service: NormalizedService): boole
   return task.spec.container.logConfig === undefined && service.spec.task.container.logConfig !== undefined;
 }
 
-/** A change of earlier settings was deliberate, and so, outside a stack, was a driver that sends logs elsewhere. */
+/**
+ * Whether the task differs from its service only by the dropped log settings. It is outdated after all if the user
+ * chose them on purpose: they replaced other log settings, or a service outside any stack sends its logs to a
+ * collector.
+ */
 function wasUpToDate(view: ReadTx, task: NormalizedTask, service: NormalizedService): boolean {
   const { labels, logConfig } = service.spec.task.container;
   if (logConfig === undefined || !lacksLogConfig(task, service)) return false;

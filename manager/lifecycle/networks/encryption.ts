@@ -50,7 +50,10 @@ export function encryptionWarnings(view: ReadTx, spec: NetworkSpec): readonly Wa
     : [asWarning("tasks-wait", `not every node can use this encrypted network; ${listed(problems)}`)];
 }
 
-/** Throws FailedPrecondition while nodes get no tunnel entries, which carry the request. */
+/**
+ * Returns the key generation that makes every node replace its tunnel key. Nodes learn of it with their tunnel entries,
+ * which they get only while a network is encrypted, so otherwise it throws FailedPrecondition.
+ */
 export function nextKeyGeneration(view: ReadTx): number {
   if (!usesTunnel(view)) throw preconditionError("no network is encrypted, so there are no tunnel keys to rotate");
   return (view.clusters.all()[0]?.tunnelKeyGeneration ?? 0) + 1;

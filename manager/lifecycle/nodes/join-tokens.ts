@@ -66,7 +66,7 @@ export function listJoinTokens({ clock, store }: JoinTokenDeps, context: CallCon
 export function revokeJoinToken({ store }: JoinTokenDeps, ref: string): Promise<RemoveResponse> {
   return store.update(({ joinTokens }) => {
     const byText = joinTokens.byHash(sha256Hex(ref));
-    // The usual error would repeat the secret.
+    // The error of `resolve` quotes the ref, which here is a secret token.
     if (ref.includes("SWMTKN-") && byText.length === 0)
       throw notFound("join token not found: to replace a permanent token, run `tsswarm swarm join-token --rotate`");
     const token = resolve(ref, {

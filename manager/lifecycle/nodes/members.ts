@@ -52,7 +52,10 @@ export function demotionProblem(
   return `can't remove member from the raft: this would result in a loss of quorum (of the ${left.length} remaining managers, ${names.sort().join(", ")} cannot be reached); start or demote ${plural(names.length, "that one", "those")} first`;
 }
 
-/** `node` has its new spec. See `mayVote` in manager/lifecycle/membership/role-actions.ts. */
+/**
+ * Warns that a new manager may get no vote while another voter is unreachable (see `mayVote` in
+ * manager/lifecycle/membership/role-actions.ts). `node` has its new spec.
+ */
 export function promotionWarnings(
   node: NormalizedNode,
   group: { readonly nodes: readonly NormalizedNode[]; readonly members: readonly MemberInfo[] },

@@ -136,7 +136,7 @@ export async function updateNode(
       const problem = demotionProblem(node, { nodes: tx.nodes.all(), members: members() });
       if (problem !== undefined) throw preconditionError(problem);
     }
-    // Docker's clients omit `relay`.
+    // Docker's clients do not know `relay`, so a spec without it keeps the current value.
     const relay = (spec.relay ?? node.spec.relay) === true ? true : undefined;
     const next = { ...node, spec: { ...withDrainSetting(spec, node.spec), relay } };
     checkDrainKeepsCopies(tx, { before: node, after: next });
@@ -172,7 +172,7 @@ function validSpecOf({ spec }: UpdateNodeRequest): NodeSpec {
   return spec;
 }
 
-/** Docker's clients omit `drain_moves_volumes`, which lasts until the drain ends. */
+/** Docker's clients do not know `drain_moves_volumes`, so a spec without it keeps the value until the drain ends. */
 function withDrainSetting(spec: NodeSpec, before: NodeSpec): NodeSpec {
   const isOn = drainMovesVolumes({
     spec: { ...spec, drainMovesVolumes: spec.drainMovesVolumes ?? before.drainMovesVolumes },

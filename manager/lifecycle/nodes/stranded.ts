@@ -50,13 +50,16 @@ export function strandedWarnings(view: ReadTx, changes: NodeChanges, now: UnixMs
   return warnings;
 }
 
-/** A service with an affinity follows the others. */
+/** A service with an affinity is placed last, because its node depends on where the others go. */
 function inPlacementOrder(a: NormalizedService, b: NormalizedService): number {
   const turnOf = ({ spec }: NormalizedService): number => Number(spec.task.placement.affinities.length > 0);
   return turnOf(a) - turnOf(b) || compareText(a.id, b.id);
 }
 
-/** Roles follow the specification after a delay, and a node that has yet to report to a new leader is presumed up. */
+/**
+ * Returns a view with the changed nodes. A node's role follows its spec only after a delay, so the view has the role
+ * from the spec. A node that has yet to report to a new leader is presumed to be up.
+ */
 export function withNodes(view: ReadTx, changes: NodeChanges): ReadTx {
   const nodes = new Map<string, NormalizedNode>();
   for (const stored of view.nodes.all()) {
@@ -103,7 +106,7 @@ function place(
   const request = { ...placementRequestOf(after, task), isPlanned: true };
   const result = choosePlacement(book, request, now);
   if (result.kind === "node") {
-    // An idle service takes no room from the others.
+    // A service that has no task now is only checked, and takes no room from the others.
     if (task.nodeId !== "") book.put({ ...task, nodeId: result.nodeId, generic: [...result.generic] });
     return [];
   }

@@ -20,7 +20,7 @@ export function checkOptions(view: ReadTx, routed: Routed, before: readonly Rout
   for (const route of routed.routes) {
     const reject = (problem: string): SwarmError =>
       fieldError("routes", `invalid route ${routeName(route)}: ${problem}`);
-    // The removal of another route can also cause a loop.
+    // An unchanged redirect is checked too, because the removal of another route can make it loop.
     if (isRedirect(route) && route.hosts.some((host) => loops(view, routed, { host, path: route.path || "/" })))
       throw reject("it leads to a redirect loop: change its target, or add exact to redirect only this path");
     if (before.some((had) => equalValues(had, route))) continue;

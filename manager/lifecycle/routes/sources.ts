@@ -1,4 +1,5 @@
-// Checks that routes can get the certificates that they need, and warns about routes that nobody would serve as expected.
+// Checks that routes can get the certificates that they need, and warns about routes that nobody would serve as
+// expected.
 
 import { equalValues } from "../../../proto/base/equal.ts";
 import { shortList } from "../../../proto/base/text.ts";
@@ -31,8 +32,8 @@ export interface Routed {
 }
 
 /**
- * Throws InvalidArgument. Routes that are as in `before` are not checked, so that a certificate's trouble does not block
- * other updates.
+ * Throws InvalidArgument. Routes that are as in `before` are not checked, so that a certificate's trouble does not
+ * block other updates.
  */
 export function checkSources(view: ReadTx, routed: Routed, before: readonly RouteConfig[]): void {
   for (const route of routed.routes) {

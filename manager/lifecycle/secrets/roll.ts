@@ -66,7 +66,8 @@ function withCurrent(
     mapReferences(service.spec, (reference) => (reference.id === id ? { ...reference, version: current } : reference)),
   );
   const { jobStatus, specVersion, updateStatus } = service;
-  // A changed password must not rerun a migration or promote a canary.
+  // A new spec version would run a job again and end a traffic canary. A changed secret must do neither, so the job's
+  // last run and the canary are carried over to the new version.
   if (jobStatus?.specVersion === specVersion)
     return { ...changed, jobStatus: { ...jobStatus, specVersion: changed.specVersion } };
   const trafficCanary = pendingCanary(updateStatus);

@@ -1,5 +1,5 @@
-// Rejects scaling that would put several writers on the shared storage of a single replica, until the mount allows them.
-// A service that is created with several replicas keeps Docker's meaning.
+// Rejects scaling that would put several writers on the shared storage of a single replica, until the mount allows
+// them. A service that is created with several replicas keeps Docker's meaning.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
 import type { Mount } from "../../../proto/gen/specs.ts";
@@ -23,7 +23,8 @@ import { isSharedCopy } from "../../mechanisms/volumes/writers.ts";
 
 /** Throws FailedPrecondition. */
 export function checkNoWriterAdded(view: ReadTx, before: NormalizedService, spec: NormalizedServiceSpec): void {
-  // A bind mount cannot get the option while a manager of 0.4.0 may return.
+  // While a manager of 0.4.0 may return, a bind mount cannot get the option multi-writer, so the check waits until the
+  // state is migrated.
   if (!isSingleReplica(before.spec) || isSingleReplica(spec) || !isMigrated(view, 5)) return;
   const written = dataMountsOf(before.spec.task.container.mounts).map(({ source }) => source);
   const isShared = (mount: Mount): boolean =>
@@ -43,7 +44,10 @@ export function checkNoWriterAdded(view: ReadTx, before: NormalizedService, spec
   );
 }
 
-/** A service that starts with no replica, as in a migration from Docker, is created by its first scaling. */
+/**
+ * Whether no revision has had a replica, as after a migration from Docker. The first scaling of such a service counts
+ * as its creation.
+ */
 export function hasNeverRun(view: ReadTx, { id }: NormalizedService): boolean {
   const revisions = revisionsOf(view, id);
   return revisions.at(-1)?.number === 1 && revisions.every(({ spec }) => peakReplicas(spec) === 0);

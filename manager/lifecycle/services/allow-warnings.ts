@@ -1,4 +1,5 @@
-// Warns when other containers can reach a service's tasks without passing the allow-list or authentication of its route.
+// Warns when other containers can reach a service's tasks without passing the allow-list or authentication of its
+// route.
 
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";

@@ -27,7 +27,8 @@ export function checkAnonymousVolumes(
   if (setting !== undefined && setting !== "keep" && setting !== "discard")
     throw fieldError("anonymous_volumes", `it must be "keep" or "discard", not ${JSON.stringify(setting)}`);
   if (setting !== undefined || before === undefined || !isSingleReplica(before) || isSingleReplica(spec)) return;
-  // A mount without a source gets its name once the task has started, which may be happening now.
+  // A mount without a source counts too if the service has a replica: its volume is named and kept once the task has
+  // started, which may be happening now.
   const pathsOf = ({ task }: NormalizedServiceSpec): readonly string[] =>
     task.container.mounts
       .filter(
@@ -35,7 +36,7 @@ export function checkAnonymousVolumes(
       )
       .map(({ target }) => target);
   const paths = pathsOf(spec).filter((path) => pathsOf(before).includes(path));
-  // Until the upgrade is finished, the setting that this asks for cannot be stored.
+  // The error asks for --anonymous-volumes, which cannot be stored until the upgrade is finished.
   if (paths.length === 0 || isGlobal(spec) || !isMigrated(view, 5)) return;
   throw preconditionError(
     `service ${name} keeps data in ${shortList(paths, PATHS_SHOWN_MAX)}, which added replicas would start without: ` +
@@ -69,7 +70,10 @@ export function checkKeepable(
   );
 }
 
-/** Says that a service with several replicas has Docker's meaning. `volumes` is undefined if they are unknown. */
+/**
+ * Warns that a service with several replicas discards its anonymous volumes with each task, as in Docker. `volumes` is
+ * undefined if the image's are unknown.
+ */
 export function anonymousVolumeWarnings(spec: NormalizedServiceSpec, volumes: ImageVolumes | undefined): WarningText[] {
   if (isJob(spec) || spec.anonymousVolumes !== undefined || keepsAnonymousVolumes(spec)) return [];
   const paths = anonymousPaths(spec.task.container.mounts, volumes?.paths ?? []);

@@ -88,7 +88,10 @@ function countAt(view: ReadTx, { id, revision, scaling }: NormalizedService, ver
   return version === scaling.sinceVersion && latest !== undefined ? replicasOf(latest.spec) : scaling.from;
 }
 
-/** A request that repeats the current number does not ask for one. */
+/**
+ * Whether the request asks for a number of replicas that the autoscaled service would not get. Repeating the current
+ * number does not count as asking.
+ */
 function isCountLost(requested: NormalizedServiceSpec, current: NormalizedServiceSpec): boolean {
   return ![current, withScaledCount(requested, current)].map(replicasOf).includes(replicasOf(requested));
 }

@@ -24,7 +24,7 @@ export function isProjectVolume(name: string, { labels }: Spec): boolean {
   return isKeptAnonymous(volume) || directoryOfVolume(volume) !== undefined;
 }
 
-/** For a spec of `stack deploy`. */
+/** For a spec of `stack deploy`: one line for each volume in which `up` stored data that the spec does not mount. */
 export function bypassedVolumes(view: ReadTx, spec: Spec): readonly string[] {
   const { mounts } = spec.task.container;
   const lines = view.volumes.all().flatMap(({ hasData, homeOf, name, stale }) => {
@@ -38,7 +38,10 @@ export function bypassedVolumes(view: ReadTx, spec: Spec): readonly string[] {
   return [...new Set(lines)];
 }
 
-/** For a spec of `up`. Once a volume exists, the change was made earlier. */
+/**
+ * For a spec of `up`: one line for each host path with data that a volume would replace. If the volume exists already,
+ * an earlier deploy made that change, so it is not reported again.
+ */
 export function bypassedHostPaths(view: ReadTx, spec: Spec): readonly string[] {
   const homes = pathHomesOf(view, { spec });
   return dataMountsOf(spec.task.container.mounts).flatMap(({ source: name, target }) => {
@@ -67,7 +70,10 @@ export function bypassedAnonymous(view: ReadTx, spec: Spec): readonly string[] {
     .map((name) => `service ${spec.name}: it does not mount volume ${name}, where its single replica stored data`);
 }
 
-/** The project's own directory has no name to compare. */
+/**
+ * Whether the host path ends with this path inside the project. The project's root has no name to compare, so it never
+ * matches.
+ */
 function endsWithProjectPath(hostPath: string, path = ""): boolean {
   return cleanPath(path) !== "/" && hostPath.endsWith(cleanPath(path));
 }

@@ -7,8 +7,8 @@ import { because } from "../../../proto/base/reason.ts";
 const ENCODED_MAX = 900;
 
 /**
- * `confirmed` is the field `losses` of the reason that an earlier attempt failed with, and `command` one that can ask.
- * Throws FailedPrecondition.
+ * Throws FailedPrecondition, with the losses in the field `losses` of its reason. A client asks its user, and repeats
+ * the call with that text as `confirmed`. `command` is the CLI command that the message suggests.
  */
 export function checkLossesConfirmed(
   lines: readonly string[],

@@ -1,5 +1,6 @@
 // Stores the registry credentials sent with a service or stack (`--with-registry-auth`), in the transaction that
-// accepts the change. The cluster's own credentials are unaffected. manager/lifecycle/stacks/credentials-pass.ts tracks the outcome.
+// accepts the change. The cluster's own credentials are unaffected. manager/lifecycle/stacks/credentials-pass.ts tracks
+// the outcome.
 
 import { specsOf } from "../../../proto/model/service/working-spec.ts";
 import type { Random } from "../../../proto/base/random.ts";
@@ -76,7 +77,8 @@ function addCredential(tx: WriteTx, service: NormalizedService, login: Normalize
   for (const other of stored) {
     const isKept = other.spec.registry === registry ? kept.has(other) : registries.has(other.spec.registry);
     if (!isKept) tx.registryCredentials.remove(other.id);
-    // Its deploy is superseded, so it must not share the outcome of this one.
+    // These credentials still wait for the outcome of an earlier deploy, which this one supersedes. They are marked as
+    // failed, or they would get this deploy's outcome.
     else if (kept.has(other) && other.state === CredentialState.PENDING)
       tx.registryCredentials.update({ ...other, state: CredentialState.FAILED });
   }

@@ -124,7 +124,8 @@ export function changedMounts({ before, spec: requested }: Change): readonly War
     // Adding or removing a mount is a plain edit, unless another volume takes over the path.
     const isReplaced = now !== undefined && (storageKindOf(now) !== "none" || now.target === old.target);
     const isChosen = isReplaced && [old, now].some(({ source }) => isProjectVolume(source, spec));
-    // An image's volume can go without any edit. A plan does not know the volumes of an image that it has not built.
+    // A new image may no longer declare a VOLUME, which drops the mount without any edit of the file. An image that a
+    // plan has not built is exempt, because its volumes are unknown.
     const isDropped =
       (isAnonymous(old.source, spec) && spec.task.container.imageDigest !== PLANNED_DIGEST) ||
       (isKeptVolume(old) && spec.anonymousVolumes !== "discard");
@@ -141,7 +142,10 @@ export function changedMounts({ before, spec: requested }: Change): readonly War
   });
 }
 
-/** A new image replaces the task anyway, and may be the first to declare the VOLUME. */
+/**
+ * Finds the paths that `up` gives a new kept volume while the running task has its data there. An update from one image
+ * of `up` to another is exempt: it replaces the task anyway, and the new image may be the first to declare the VOLUME.
+ */
 function lostAnonymous({ before, spec }: Change): readonly string[] {
   if (!isUp(spec) || (isUp(before) && before.task.container.image !== spec.task.container.image)) return [];
   return spec.task.container.mounts
@@ -150,7 +154,10 @@ function lostAnonymous({ before, spec }: Change): readonly string[] {
     .map(({ target }) => `service ${spec.name}: ${target} gets a new volume, and what its task has there now is lost`);
 }
 
-/** A node of 0.4.0 deletes a task's private copy of a file, and the copies of several writers cannot be merged. */
+/**
+ * Finds the files of which a task has a private copy, and which move to a volume. What the task wrote does not move
+ * with them: a node of 0.4.0 deletes the copy, and the copies of several writers cannot be merged.
+ */
 function lostPrivateCopies(view: ReadTx, { before, spec }: Change): readonly string[] {
   const service = liveServiceNamed(view, before.name);
   const deleted = privateCopiesOf(view, service === undefined ? [] : view.tasks.byService(service.id));
@@ -167,7 +174,10 @@ function lostPrivateCopies(view: ReadTx, { before, spec }: Change): readonly str
   });
 }
 
-/** The client may run on the task's node, where it copies the directory that the task is writing to. */
+/**
+ * Finds the bind mounts that become volumes which the client fills from its own files. The client may run on the task's
+ * node, and would then copy a directory that the task is still writing to.
+ */
 function seedsInUse({ before, spec }: Change): readonly string[] {
   const fix = `run "tsswarm stack rm ${spec.labels[STACK_LABEL] ?? ""}" first`;
   return dataMountsOf(before.task.container.mounts)

@@ -52,7 +52,10 @@ function checkOneCopy(view: ReadTx, before: NormalizedService, mount: Mount): vo
     );
 }
 
-/** The last replica's copy becomes the home. If there is a home already, the replica moves there. */
+/**
+ * When a service shrinks to one replica and its volume has no home, that replica's copy becomes the home. Throws if no
+ * replica runs on a copy with data. An existing home needs no check, because the replica moves there.
+ */
 function checkReplicaAtData(view: ReadTx, before: NormalizedService, name: string): void {
   const copies = copiesWithData(view, before, nextTaskOf(before, 1)).filter((copy) => copy.name === name);
   const tasks = view.tasks.byService(before.id);
@@ -68,7 +71,10 @@ function checkReplicaAtData(view: ReadTx, before: NormalizedService, name: strin
     );
 }
 
-/** A replica runs on its own copy until the home can take it, and what it writes meanwhile stays there. */
+/**
+ * A replica keeps running on its own copy until the home's node can take it, and what it writes meanwhile is left
+ * behind. Throws if the home's node cannot take a task now.
+ */
 function checkHomeReachable(view: ReadTx, after: NormalizedService, name: string): void {
   const home = storedHomeOf(view, after, name);
   if (home === undefined || !prefersWaiting(view, after)) return;

@@ -1,6 +1,6 @@
-// Finds the data whose backups or replicas a deploy, update, rollback or removal would end while the data stays in use, and
-// the backups that a lower retention would remove. That hardly shows in a file or a flag: backups and replicas belong to a
-// volume's name, which changes when a volume or a bound directory is renamed.
+// Finds the data whose backups or replicas a deploy, update, rollback or removal would end while the data stays in use,
+// and the backups that a lower retention would remove. That hardly shows in a file or a flag: backups and replicas
+// belong to a volume's name, which changes when a volume or a bound directory is renamed.
 
 import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
@@ -42,7 +42,10 @@ const isReplicated: Protection = (view, specs, volume) => {
   return (requested.length > 0 ? requested : own).some((replicas) => replicas > 1);
 };
 
-/** A schedule counts by itself too, because its backups succeed for as long as only one node has a copy. */
+/**
+ * `isScheduled` is listed beside `isBackedUp`, because a schedule on a volume without a home still makes backups for as
+ * long as only one node has a copy, so ending it is a loss too.
+ */
 const PROTECTIONS: readonly (readonly [noun: string, has: Protection])[] = [
   ["backups", isScheduled],
   ["backups", isBackedUp],
@@ -67,8 +70,8 @@ export function endedByUpdate(view: ReadTx, { before: old, spec }: Change): read
 }
 
 /**
- * The same for the removal of one service. `docker stack rm` removes a stack's services one by one and cannot ask, so the
- * stack's own readers and jobs do not count. If they stay, an alert reports the ended schedule.
+ * The same for the removal of one service. `docker stack rm` removes a stack's services one by one and cannot ask, so
+ * the stack's own readers and jobs do not count. If they stay, an alert reports the ended schedule.
  */
 export function endedByRemoval(view: ReadTx, spec: Spec): readonly string[] {
   const volumes = dataMountsOf(spec.task.container.mounts).map(({ source }) => source);
@@ -118,7 +121,10 @@ function lossesOf(
   return [...new Set([...lines, ...loweredIn(view, { before, after: after.filter(isOurs) })])];
 }
 
-/** A schedule counts only the backups that it has made under the same service's name. */
+/**
+ * Finds the schedules whose retention is lowered. Each is compared only with those of the service of the same name,
+ * because its retention covers only the backups made under that name.
+ */
 function loweredIn(
   view: ReadTx,
   { after, before }: Readonly<Record<"after" | "before", readonly Spec[]>>,
@@ -153,7 +159,9 @@ export function successorOf(
   return after.find(({ name }) => name === old.name) ?? after.find(isRenamed);
 }
 
-/** The mount that now has the target. If there is none, the data may have moved to any new one, as in a major upgrade. */
+/**
+ * The mount that now has the target. If there is none, the data may have moved to any new one, as in a major upgrade.
+ */
 function heirsOf({ before, spec }: Change, target: string): readonly Mount[] {
   const mounts = dataMountsOf(spec.task.container.mounts);
   const same = mounts.filter((mount) => mount.target === target);

@@ -15,7 +15,10 @@ import { isRouter } from "../../mechanisms/routing/stored-routes.ts";
 import { liveServiceNamed } from "../../persistence/store/lookups.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 
-/** No file or Docker client knows that a port was kept open, so it stays open until `bypassFirewall` is set either way. */
+/**
+ * A port that bypassed the firewall in 0.4.0 or Docker is marked `keptOpen`. No stack file or Docker client sends that
+ * mark, so it is carried over from `before` until `bypassFirewall` is set either way.
+ */
 export function withKeptOpenPorts(
   spec: NormalizedServiceSpec,
   before: NormalizedServiceSpec | undefined,

@@ -1,5 +1,5 @@
-// Gives a new service its kept anonymous volumes: those that an earlier service of its name left, as with named volumes,
-// and new ones for the image's other paths, so that the rules for scaling apply before a task has started.
+// Gives a new service its kept anonymous volumes: those that an earlier service of its name left, as with named
+// volumes, and new ones for the image's other paths, so that the rules for scaling apply before a task has started.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { cleanPath, isWithin } from "../../../proto/base/path.ts";
@@ -33,7 +33,8 @@ export function withFirstVolumes(
   const known = [...paths, ...declared.map(({ target }) => target)];
   const left = keptVolumesNear(view, requested, known).filter(({ service }) => service === requested.name);
   const returning = left.map((volume) => {
-    // A new version may declare the parent directory instead, or nothing. Only another program has no use for the data.
+    // A new version of the image may declare the parent directory as its VOLUME, or none at all, and still need the
+    // data. So the volume returns if the image is the same program or is unknown, or if it declares a related path.
     const mayNeed = volume.isVolumeOfImage && (imageVolumes === undefined || volume.isOfImage(image));
     const isDeclared = paths.some((path) => isWithin(path, volume.path) || isWithin(volume.path, path));
     return keptMount(requested, { ...volume, isVolumeOfImage: mayNeed || isDeclared });
@@ -54,7 +55,10 @@ export function withFirstVolumes(
   return { spec: withMounts(requested, mounts), warnings };
 }
 
-/** On a node of 0.4.0, the volume would not follow the image. */
+/**
+ * Returns kept volumes for the image's paths. There are none while a node runs 0.4.0, which would not refresh such a
+ * volume with the files of a new image.
+ */
 function newMounts(view: ReadTx, spec: Spec, paths: readonly string[]): readonly Mount[] {
   const isSingle = replicasOf(spec) === 1 && isSingleReplica(spec);
   if (!isSingle || paths.length === 0 || !isMigrated(view, 5)) return [];

@@ -25,7 +25,8 @@ export function withEffectiveDigest(requested: NormalizedServiceSpec, earlier: E
   const { image, imageDigest, pinsLater: given } = requested.task.container;
   const had = earlier.before?.task.container;
   const isKept = imageDigest === undefined && had?.image === image && had.pinsLater === true;
-  // Gaining only this setting would count as a change, which runs a finished job again.
+  // `pinsLater` is not added to an unchanged image that never had a digest. That alone would count as a change of the
+  // spec, and so run a finished job again.
   const isGiven =
     given === true && (had?.image !== image || had.pinsLater === true || imageDigestOf(had) !== undefined);
   const pinsLater = ((isGiven || isKept) && imageDigestOf(spec.task.container) === undefined) || undefined;

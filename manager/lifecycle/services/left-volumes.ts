@@ -28,7 +28,7 @@ export function leftVolumes(view: ReadTx, spec: Spec, { earlier, staying }: Stac
   const mounts = declaredMounts(spec.task.container.mounts);
   const homes = view.volumes.byServiceName(spec.name);
   const isCovered = (by: readonly Mount[], path: string): boolean => uncoveredPaths(by, [path]).length === 0;
-  // The service has run with these, so the change was made earlier.
+  // These volumes are homes of the service, so it has run with them, and an earlier deploy made the change.
   const inUse = mounts.filter(({ source }) => homes.some(({ name }) => name === inFirstSlot(source)));
   const named = mounts.filter((mount) => !isKeepable(mount));
   const kept = keptVolumesNear(view, spec);

@@ -24,8 +24,9 @@ export function withEffectiveMounts(
 }
 
 /**
- * Pushing the image, or deploying from another manager, must not replace tasks that mount the same digest. Docker's API
- * sends only the path of project files, which is not valid by itself.
+ * Keeps the details of each image mount of `before` whose digest is unchanged or left out. Otherwise, pushing the image
+ * or deploying from another manager would replace tasks that mount the same digest. Docker's API also sends only the
+ * path of project files, which is not valid without those details.
  */
 export function withEarlierImages(
   spec: NormalizedServiceSpec,
@@ -47,7 +48,10 @@ export function earlierVolumeMounts({ source }: Mount, before: NormalizedService
   );
 }
 
-/** Docker's API sends neither field. `tsswarm up` sends no seed for a volume that exists. */
+/**
+ * Keeps the `volumeSeed` and `volumeCreateSubpath` of `before` where the request leaves them out. Docker's API sends
+ * neither field, and `tsswarm up` sends no seed for a volume that exists.
+ */
 export function withEarlierSeeds(
   view: ReadTx,
   spec: NormalizedServiceSpec,
@@ -64,7 +68,10 @@ export function withEarlierSeeds(
   return withMounts(spec, spec.task.container.mounts.map(withEarlier));
 }
 
-/** An admin's deploy must not replace the tasks that a deployer started from the same file. */
+/**
+ * Managers set `volumeStack` on a deployer's mounts, but not on an admin's. The earlier value is kept, so that an
+ * admin's deploy of the same file does not replace the deployer's tasks.
+ */
 function withVolumeStack(mount: Mount, before: NormalizedServiceSpec | undefined): Mount {
   if (mount.type !== Mount_Type.VOLUME) return mount;
   // Only an admin can set other options, and a node would reject them for a volume that is bound to a stack.
@@ -74,8 +81,9 @@ function withVolumeStack(mount: Mount, before: NormalizedServiceSpec | undefined
 }
 
 /**
- * A stack file lists all of a service's shareable volumes, so no other volume keeps that setting. A spec without an
- * autoscaling policy did not come from a stack file.
+ * A stack file lists all of a service's shareable volumes, so the setting is turned off explicitly for the others,
+ * which would otherwise keep their earlier value. A spec from a stack file always has an autoscaling policy, if only an
+ * empty one, so a spec without one is left alone.
  */
 export function withExplicitSharing(spec: NormalizedServiceSpec): NormalizedServiceSpec {
   if (spec.autoscale === undefined) return spec;

@@ -80,8 +80,8 @@ export function checkConflicts(view: ReadTx, id: string, spec: NormalizedService
 }
 
 /**
- * Throws if a name, port, route or static address belongs to another service, or a port is reserved by the cluster. `id`
- * is the service's own ID, so that it keeps what it already has.
+ * Throws if a name, port, route or static address belongs to another service, or a port is reserved by the cluster.
+ * `id` is the service's own ID, so that it keeps what it already has.
  */
 export function checkClaims(view: ReadTx, id: string, spec: NormalizedServiceSpec): void {
   checkRouteConflicts(view, id, spec);

@@ -20,8 +20,8 @@ interface Rollback {
 }
 
 /**
- * Returns the spec to store, whose routes keep their current protection. Throws if a network, secret, config or image is
- * gone, another service has taken a port or name, or a task would start without its data or beside another writer.
+ * Returns the spec to store, whose routes keep their current protection. Throws if a network, secret, config or image
+ * is gone, another service has taken a port or name, or a task would start without its data or beside another writer.
  */
 export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }: Rollback): NormalizedServiceSpec {
   const spec = resolveReferences(tx, protectedRollback(tx, { earlier: to, current: service.spec }), service.spec);

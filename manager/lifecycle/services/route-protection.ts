@@ -37,7 +37,10 @@ export function routeLossesOfDeploy(
   return endedRouteProtection(view, { before, after: specs.after.flatMap(sitesIn) }, { namesRemovals: false });
 }
 
-/** A deploy's user has not confirmed the end of protection that another command added after the plan. */
+/**
+ * Another command may have protected a route after the deploy was planned. The deploy's user has not confirmed the end
+ * of that protection, so it is added to the planned spec.
+ */
 export function withLateProtection(
   view: ReadTx,
   { meta }: NormalizedDeployment,
@@ -50,7 +53,8 @@ export function withLateProtection(
   const seen = new Map(sitesIn(planned?.spec ?? spec).map(({ name, route }) => [name, { ...route, hosts: [] }]));
   const sites = sitesIn(current.spec);
   const isSeen = sites.every(({ name, route }) => {
-    // The deploy itself takes hosts and certificates from a service whose turn is yet to come.
+    // Hosts and certificates are not compared, because the deploy itself may have taken them from this service for one
+    // that it wrote earlier.
     const { allow, options } = seen.get(name) ?? {};
     return equalValues([allow, options], [route.allow, route.options]);
   });
@@ -58,8 +62,8 @@ export function withLateProtection(
 }
 
 /**
- * `spec` is `earlier` with the protection of `before`. Throws FailedPrecondition if the rollback is left with nothing to
- * change.
+ * `spec` is `earlier` with the protection of `before`. Throws FailedPrecondition if the rollback is left with nothing
+ * to change.
  */
 export function checkKeptProtection({
   before,

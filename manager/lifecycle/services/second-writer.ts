@@ -27,7 +27,11 @@ const SERVER_ARGUMENT = /^(|-.*|postgres|mysqld|mariadbd|mongod)$/;
 const DIRECTORY_FLAG = /^(-D|-f|--datadir|--dbpath|--defaults-|--config)|(data_directory|config_file)=/;
 const DIRECTORIES: readonly string[] = ["/var/lib/postgresql/data", "/var/lib/mysql", "/data/db"];
 
-/** Unrelated programs often mount a host directory at the same path, so a bind mount needs more evidence. */
+/**
+ * Whether one service is probably the other, renamed: it has the same image repository, or mounts the data at the same
+ * target. Unrelated programs often mount a host directory at the same target, so for a bind mount that counts only
+ * between database servers.
+ */
 export function looksRenamed({ ours, theirs }: Overlap): boolean {
   if (repositoryOf(ours) === repositoryOf(theirs)) return true;
   if (ours.mount.target !== theirs.mount.target) return false;
@@ -37,7 +41,7 @@ export function looksRenamed({ ours, theirs }: Overlap): boolean {
 /** Whether both run one program on the same files, as far as their specs show. */
 export function isSameProgram({ ours, theirs }: Overlap): boolean {
   const { env, mounts } = ours.spec.task.container;
-  // Equal templates can give each service its own directory.
+  // A template that names the service or task gives each its own directory, although the specs are equal.
   const paths = env.filter((each) => each.includes(ours.mount.target));
   const inside = mounts.filter(({ target }) => isWithin(target, ours.mount.target));
   const fields = [...paths, ...inside.map(({ source }) => source)].flatMap((text) => templateFieldsOf(text));

@@ -9,7 +9,9 @@ import { type Separation, separationsOf } from "../../mechanisms/volumes/apart.t
 import { storedHomeOf } from "../../mechanisms/volumes/requirements.ts";
 import type { ServiceStates } from "./service-states.ts";
 
-/** Services that were apart stay changeable. Throws FailedPrecondition. */
+/**
+ * Throws FailedPrecondition. Services that already had separate copies are not rejected, so they can still be changed.
+ */
 export function checkNotApart({ after: { service, view }, before }: ServiceStates): void {
   const hasChosenCopies = ({ name, other }: Separation): boolean =>
     [service, other].every((each) => storedHomeOf(view, each, name) !== undefined);

@@ -97,7 +97,8 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
       );
     const { spec, warnings: earlierData } = withFirstVolumes(tx, resolved, request.imageVolumes);
     checkAgainstCluster(tx, { id, spec });
-    // Only a migration creates a halted job, which already ran like this in Docker.
+    // Only a migration from Docker creates a halted job. It has already run there with these settings, so some checks
+    // are skipped.
     if (request.halted !== true) {
       checkLogDriver({ before: undefined, after: logConfigOf(spec.task.container) });
       checkServiceOwnership(tx, spec);

@@ -75,7 +75,7 @@ export function checkNotSplit(
   }
 }
 
-/** Says which mounts get Docker's meaning with this change. */
+/** Warns about the mounts of which each node gets its own copy after this change, as in Docker. */
 export function spreadWarnings(change: SpecChange): readonly WarningText[] {
   const { before, spec } = change;
   if (isGlobal(spec) || isPinnedByName(spec)) return [];
@@ -90,7 +90,10 @@ export function spreadWarnings(change: SpecChange): readonly WarningText[] {
     );
 }
 
-/** An earlier spec with several replicas takes what the user has declared for the single one, or it could never return. */
+/**
+ * For a rollback from one replica to several. The earlier spec may not say how its mounts are shared, and
+ * `checkNotSplit` would then always reject it, so it takes the sharing options that the current spec declares.
+ */
 export function withDeclaredSharing(before: NormalizedService, to: NormalizedServiceSpec): NormalizedServiceSpec {
   const undeclared = isSingleReplica(before.spec) ? undeclaredSpreads({ before, spec: to }) : [];
   if (undeclared.length === 0) return to;
@@ -105,7 +108,10 @@ function undeclaredSpreads({ before, spec }: SpecChange): readonly Spread[] {
   return spreadsOf(service).filter(({ mount }) => mount.volumePerNode !== true);
 }
 
-/** A job, such as a one-off command, fills a volume without giving it a home. The first task would start on that copy. */
+/**
+ * Returns the copy that is about to become the home, if any. A job, such as a one-off command, fills a volume without
+ * giving it a home, and the single replica's first task would start on that copy.
+ */
 function futureHome(copies: Copies, before: NormalizedService | undefined): Copies {
   const filled = copies.filter(({ hasData, stale }) => hasData && !stale);
   return before !== undefined && isSingleReplica(before.spec) && filled.length === 1 ? filled : [];
@@ -120,7 +126,9 @@ function staysOn(view: ReadTx, spec: NormalizedServiceSpec, homes: Copies): bool
   return isPinnedByName(spec) && nodes.some((node) => meetsPlacement(node, spec.task.placement));
 }
 
-/** Whether data that has had one writer gets several. An earlier version with several replicas has shown what is meant. */
+/**
+ * Whether data that has had one writer gets several. An earlier version with several replicas has shown what is meant.
+ */
 function addsWriters(view: ReadTx, { before, spec }: SpecChange, mount: Mount): boolean {
   if (mount.readOnly || isShareable(mount) || isGlobal(spec)) return false;
   if (before === undefined) return true;

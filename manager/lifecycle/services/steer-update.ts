@@ -25,7 +25,10 @@ export async function steerUpdate({ store }: ServiceDeps, request: SteerUpdateRe
   return findService(store.view(), id);
 }
 
-/** Whether resuming would give up spared tasks for a version that has only crashed. A repeated command must not. */
+/**
+ * Whether a paused update must stay paused when its command is repeated. That is so if a task of the new version has
+ * exited and none has run for the monitor period, because resuming would stop old tasks that still serve.
+ */
 export function staysPaused(tx: ReadTx, service: NormalizedService, now: UnixMs): boolean {
   if (!isPaused(service.updateStatus) || !isOnProbation(tx, service, now)) return false;
   const tasks = tx.tasks.byService(service.id);

@@ -29,7 +29,10 @@ export function stoppedChange(deps: RollbackDeps, tx: WriteTx, change: FailedCha
   return { ...scaled, updateStatus: { ...paused(status, "because its command failed"), completedAtMs: 0 } };
 }
 
-/** A job runs neither with the undone spec nor again with the earlier one. */
+/**
+ * Stops a job's tasks and halts it, so that it neither continues with the undone spec nor runs again with the earlier
+ * one.
+ */
 export function withoutRun(tx: WriteTx, service: NormalizedService): NormalizedService {
   for (const task of isJob(service.spec) ? tx.tasks.byService(service.id) : [])
     if (wantsToRun(task.desiredState)) tx.tasks.update({ ...task, desiredState: TaskState.SHUTDOWN });
@@ -47,7 +50,10 @@ function withoutIdleReplicas(deps: RollbackDeps, tx: WriteTx, { earlier, service
   return { ...withSpec(tx, service, to), previousSpec, workingSpec };
 }
 
-/** An unplaced successor would replace its running task whenever a node becomes available. Returns their number. */
+/**
+ * Removes the new tasks of an update that have no node yet, and returns their number. Each would otherwise replace its
+ * running predecessor as soon as a node becomes available.
+ */
 export function withdrawSuccessors(tx: WriteTx, { id }: NormalizedService): number {
   const waiting = tx.tasks.byService(id).filter(({ cause, desiredState, replaces, status }) => {
     const old = cause === UPDATE_CAUSE ? tx.tasks.get(replaces) : undefined;

@@ -1,5 +1,5 @@
-// Warns about valid mounts that override the update order.
-// These follow from the spec alone. Warnings about actual volume locations come from manager/volumes.
+// Warns about valid mounts that override the update order. That follows from the spec alone. Warnings about where
+// volumes actually are come from manager/mechanisms/volumes/warnings.ts.
 
 import { shortList } from "../../../proto/base/text.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";

@@ -1,5 +1,6 @@
-// Returns a kept anonymous volume to its service when the change that left it behind is taken back. A revision or a stack
-// file does not name the volume, so it is found by its own name.
+// A new mount, or `--anonymous-volumes discard`, can leave a service's kept anonymous volume behind. This mounts the
+// volume again when that change is taken back. Neither a revision nor a stack file names the volume, so it is looked up
+// among the cluster's volumes.
 
 import { withMounts } from "../../../proto/model/image/mounted-images.ts";
 import { uncoveredPaths } from "../../../proto/model/image/volumes.ts";
@@ -21,7 +22,8 @@ export function withUncoveredVolumes(view: ReadTx, { before, isRollback, spec }:
     (old) =>
       !isKeptVolume(old) && !isKeepable(old) && mounts.every((now) => now.target !== old.target || isKeepable(now)),
   );
-  // An update that ends `discard` keeps what the running task has instead.
+  // Only a rollback of `discard` brings the old volume back. An update that ends it keeps the running task's data
+  // instead.
   const endsDiscard = isRollback && before.anonymousVolumes === "discard";
   if (!keepsAnonymousVolumes(spec) || (removed.length === 0 && !endsDiscard)) return spec;
   const targets = [...removed, ...mounts].map(({ target }) => target);

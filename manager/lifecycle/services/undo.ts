@@ -93,7 +93,10 @@ function hasReachedNode(tx: WriteTx, { id, specVersion }: NormalizedService): bo
     .some((task) => task.specVersion === specVersion && task.status.state >= TaskState.ASSIGNED);
 }
 
-/** A deployment that waits for the service would take the undo for a rollback of its own version, and fail. */
+/**
+ * Gives the steps of deployments in progress the service's new spec version. A deployment that waits for the service
+ * would otherwise take the undo for a rollback of its own version, and fail.
+ */
 function keepDeploying(tx: WriteTx, { id, specVersion }: NormalizedService): void {
   for (const step of activeDeploymentSteps(tx))
     if (step.objectId === id && step.specVersion > 0) tx.deploymentSteps.update({ ...step, specVersion });

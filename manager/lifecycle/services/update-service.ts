@@ -102,7 +102,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
     if (!change.isRollback) checkAgainstCluster(tx, { id: before.id, spec }, before);
     if (!change.isRollback)
       checkLogDriver({ before: logConfigOf(before.spec.task.container), after: logConfigOf(spec.task.container) });
-    // The stack may have left a volume that another has taken since, so this includes rollbacks.
+    // A rollback is checked too, because the earlier spec may mount a volume that another stack has taken since.
     checkServiceOwnership(tx, spec);
     if (!change.isRollback) checkServiceData(tx, { id: before.id, spec }, before);
     if (!change.isRollback) checkNotSwitched(tx, { before: before.spec, spec });
@@ -114,7 +114,8 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
     if (request.waits === true) checkNoTaskHeld(tx, before, changed);
     const specs = { before: before.spec, spec: changed.spec };
     const hidden = changedMounts(specs);
-    // The user never named these volumes, and so may not know that a new mount hides their data.
+    // The user never named the volumes that tsswarm keeps for a service, and may not know that a new mount hides their
+    // data. An update therefore needs a confirmation, unless the service discards them.
     const asks = !change.isRollback && spec.anonymousVolumes !== "discard";
     const losses = [
       ...(asks ? hidden : []),
@@ -265,7 +266,8 @@ function changedService(
   const target = replacesCanary || splitsTraffic === true ? baseline : undefined;
   const previousSpec = (isMidUpdate ? withTasksOf(spec, service.previousSpec) : target) ?? service.spec;
   const ran = isMidUpdate ? service.workingSpec : baseline;
-  // Setting --allow-metadata only overrides it, because that update may be rolled back. Removing the setting ends it.
+  // Setting --allow-metadata leaves `inheritsMetadata` in place, because a rollback of that update must restore the
+  // inherited access. Only an update that removes the setting again clears it.
   const endsInheritedMetadata =
     !isRollback && task.container.allowMetadata !== undefined && spec.task.container.allowMetadata === undefined;
   const working = sameTasks && !isRollback ? withTasksOf(spec, ran) : ran;
@@ -310,7 +312,8 @@ function withTasksOf(
   if (earlier === undefined) return undefined;
   const routes = sameRouteTargets(spec, earlier) ? {} : { routes: earlier.routes };
   const target = { ...spec, task: earlier.task, endpoint: earlier.endpoint, ...routes };
-  // The current number of replicas may depend on what the mounts declare.
+  // The target keeps the current number of replicas, which may be allowed only by the sharing options of the current
+  // mounts, so it keeps those too.
   const { mounts } = earlier.task.container;
   const declared = mounts.map((mount) => withSharingOf(mount, spec.task.container.mounts));
   return equalValues(declared, mounts) ? target : withMounts(target, declared);

@@ -48,7 +48,10 @@ export function checkVolumeOptions(view: ReadTx, spec: NormalizedServiceSpec, be
   }
 }
 
-/** A reader, or a guest on another service's home, gets a size only if a service converts the volume. */
+/**
+ * A service that only reads a volume, or uses another service's home, cannot convert it to a volume with a size. Throws
+ * FailedPrecondition if it requests a size and no service converts the volume.
+ */
 export function checkSomeoneConverts({ after: { service, view }, before, isComplete }: ServiceStates): void {
   const isSized = (mount: Mount): boolean => sizedOptionsOf(mount) !== undefined;
   for (const mount of isComplete ? service.spec.task.container.mounts.filter(isSized) : []) {

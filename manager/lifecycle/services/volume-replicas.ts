@@ -61,7 +61,7 @@ function supplyOf({ service, view }: ServiceStates["before"], { source }: Mount)
   const allowed = view.nodes
     .all()
     .filter((node) => owners.every(({ spec }) => meetsPlacement(node, spec.task.placement)));
-  // Where no node has btrfs, no task starts and no data is written.
+  // If no node has btrfs, no task starts and no data is written unprotected, so all allowed nodes count.
   return { owners, requested, nodes: allowed.filter(hasBtrfs).length || allowed.length };
 }
 

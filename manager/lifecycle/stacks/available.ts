@@ -82,7 +82,10 @@ export function checkAvailable(draft: Draft, reports: NodeReports, now: UnixMs):
   }
 }
 
-/** Pruning comes after the routes are checked, and cannot be rolled back. */
+/**
+ * Throws if the deploy prunes the service that a route's forward-auth needs. The rollout would not notice, because
+ * pruning comes after its check of the routes, and cannot be rolled back.
+ */
 function checkKeepsLogin(step: NormalizedStep, after: NormalizedServiceSpec, pruned: ReadonlySet<string>): void {
   const name = routesOf(after)
     .flatMap(({ options }) => options?.forwardAuth?.service ?? [])
@@ -119,7 +122,10 @@ function changesRouting(view: ReadTx, { action, kind, objectId, service }: Norma
   return kind !== StepKind.SERVICE || !equalValues(liveService(view, objectId)?.spec.routes, service?.routes);
 }
 
-/** A task that keeps crashing or lacks resources does not count, because this deploy may be the fix. */
+/**
+ * Whether the service is sure to stay down whatever the deploy does. A task that keeps crashing or lacks resources does
+ * not count, because this deploy may be the fix.
+ */
 function staysDown(view: ReadTx, { id, spec }: NormalizedService, { failure }: ServiceProgress): boolean {
   // A sidecar starts again with its target's next task.
   if (failure !== undefined) return !isRetried(view, failure) && spec.task.networkOf === undefined;

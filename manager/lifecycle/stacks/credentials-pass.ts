@@ -104,7 +104,8 @@ export class CredentialsPass implements Pass {
       const replaced = logins.filter(isReplaced);
       if (!tx.fits(limit, [login, ...idsOf(replaced)])) return "full";
       for (const other of replaced) tx.registryCredentials.remove(other.id);
-      // In the state SUCCEEDED, they would serve other services too.
+      // Credentials in the state SUCCEEDED are the fallback of all services, as in 0.4.0. Once the state is migrated, a
+      // success is therefore stored as WITHDRAWN, which serves only this service.
       const isPrivate = state === CredentialState.SUCCEEDED && isMigrated(tx, 5);
       tx.registryCredentials.update({ ...login, state: isPrivate ? CredentialState.WITHDRAWN : state });
     }

@@ -21,8 +21,8 @@ export function newestDeployment(view: ReadTx, stack: string): NormalizedDeploym
 }
 
 /**
- * Whether the stack has a newer deployment, and no route depends on this one to stay closed. A removal records where the
- * data was, which a failed deploy does not make obsolete.
+ * Whether the stack has a newer deployment, and no route depends on this one to stay closed. A removal records where
+ * the data was, which a failed deploy does not make obsolete.
  */
 export function isSuperseded(view: ReadTx, deployment: NormalizedDeployment): boolean {
   const later = view.deployments.byStack(deployment.stack).filter(({ number }) => number > deployment.number);

@@ -45,7 +45,8 @@ export function addStackVersion(tx: WriteTx, { stack, warnings }: Draft, request
     id: `${deployment.id}-version`,
     stack,
     number: Math.max(0, ...earlier.map(({ number }) => number)) + 1,
-    // After a downgrade, other managers may have versions that this one lacks.
+    // The sequence follows the clock instead of only counting up, because after a downgrade, other managers may have
+    // versions that this one lacks.
     sequence: Math.max(tx.atMs, ...earlier.map(({ sequence }) => sequence)) + 1,
     deploymentId: deployment.id,
     author: deployment.author,

@@ -1,5 +1,5 @@
-// Moves a route's maintenance with the route. A service remembers the setting for a route that it has lost, and its step
-// does once it is removed.
+// When a deploy moves a route to another service, moves the route's maintenance mode with it. The old service still
+// lists the setting after it has lost the route. If that service has been removed, its deployment step does.
 
 import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { sitesOf } from "../../../proto/model/routes/routes.ts";

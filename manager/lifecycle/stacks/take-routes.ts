@@ -12,8 +12,8 @@ import { takenRouterPort } from "../routes/ports.ts";
 export type Yield = (otherId: string, spec: NormalizedServiceSpec) => NormalizedServiceSpec;
 
 /**
- * Returns undefined if `taker` has neither routes nor a port of the routers. The function returns its spec itself for an
- * unaffected service, and is cheap then, because it is called for every pair of services.
+ * Returns undefined if `taker` has neither routes nor a port of the routers. The function returns its spec itself for
+ * an unaffected service, and is cheap then, because it is called for every pair of services.
  */
 export function yieldTo(view: ReadTx, taker: NormalizedServiceSpec): Yield | undefined {
   const router = view.clusters.all()[0]?.spec.router;

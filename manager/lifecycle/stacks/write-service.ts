@@ -88,9 +88,10 @@ export function restoreService(writer: Writer, step: NormalizedStep): string {
   if (now !== undefined && isVersionOf(now.spec, spec)) return now.id;
   // A rollback never runs a job, because an old migration must not run against the new schema.
   const service = halted(now === undefined ? created(writer, step, spec) : withEarlierSpec(tx, now, spec));
-  // The changes of a deployment that has ended stay.
+  // Ports and routes are taken back only from services that the rollback has yet to restore. A deployment that has
+  // ended restores no others, so they keep theirs.
   takeClaims(writer, service, ({ state }) => state < StepState.UNDOING && !hasEnded(writer.deployment));
-  // The secrets that hold its certificates are restored later.
+  // Unlike `checkConflicts`, this does not check the routes' certificates, because their secrets are restored later.
   checkClaims(tx, service.id, spec);
   put(writer, takeMaintenance(tx, writer.deployment.id, service), "stack rollback");
   return service.id;
@@ -98,8 +99,8 @@ export function restoreService(writer: Writer, step: NormalizedStep): string {
 
 /**
  * Call it once the failed version's tasks have stopped. Brings back the update that the deployment had interrupted, or
- * else the previous spec, so that `service rollback` does not return to the failed version. Leaves a service alone whose
- * restored version a user has replaced.
+ * else the previous spec, so that `service rollback` does not return to the failed version. Leaves a service alone
+ * whose restored version a user has replaced.
  */
 export function restoreHistory(writer: Writer, step: NormalizedStep): void {
   const { tx } = writer;
@@ -108,7 +109,8 @@ export function restoreHistory(writer: Writer, step: NormalizedStep): void {
   if (service === undefined || !makesSameTasks(service.spec, restored)) return;
   if (step.specInterrupted === undefined) {
     const previousSpec = revisionsOf(tx, service.id).find(({ number }) => number === step.previousRevision)?.spec;
-    // An automatic rollback leaves no working spec, so the previous one would count as that.
+    // Without a working spec, as after an automatic rollback, the previous spec counts as the last that ran. That is
+    // about to change, so the current spec is recorded as the working one.
     const workingSpec = service.workingSpec ?? (isJob(service.spec) ? undefined : service.spec);
     if (!equalValues(previousSpec, service.previousSpec)) tx.services.update({ ...service, previousSpec, workingSpec });
     return;

@@ -1,5 +1,6 @@
-// Records on a deployer's networks that they lose a stack there. Otherwise, revoking a deployer would make the aliases that
-// they chose resolve for everyone.
+// The aliases that a deployer chooses do not resolve for other services on their networks. When a deployer loses a
+// stack, this records them on those networks as a former deployer. Otherwise, revoking their access would make those
+// aliases resolve for everyone.
 
 import { isMigrated } from "../../../proto/model/migrated.ts";
 import { deployersOf } from "../../../proto/model/network/deployers.ts";

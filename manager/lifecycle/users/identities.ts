@@ -13,7 +13,10 @@ import { compareText } from "../../../proto/base/text.ts";
 /** In one transaction. */
 const PRUNED_MAX = 50;
 
-/** An address decides alone. Among groups, active users come first, then the highest role, then the first name. */
+/**
+ * A user that matches the email address always wins. Among those that match a group, active users come first, then the
+ * highest role, then the first by name.
+ */
 export function matchUser({ users }: ReadTx, { email, groups }: SsoIdentity): NormalizedUser | undefined {
   const byPreference = (a: NormalizedUser, b: NormalizedUser): number =>
     Number(a.suspended) - Number(b.suspended) || b.spec.role - a.spec.role || compareText(a.spec.name, b.spec.name);
@@ -23,7 +26,10 @@ export function matchUser({ users }: ReadTx, { email, groups }: SsoIdentity): No
   );
 }
 
-/** Anyone may be able to choose their username, so it gets a suffix that no address has and that they cannot choose. */
+/**
+ * Names the person by email address, or else by username. A provider may let people choose any username, so it gets a
+ * suffix from the subject, which they cannot choose and which no email address has.
+ */
 export function personOf({ email, subject, username }: SsoIdentity): string {
   const shown = username.slice(0, 48).replaceAll(/[^\w.@-]/g, "_");
   return normalizeEmail(email) ?? `${shown}#${sha256Hex(subject).slice(0, 12)}`;

@@ -13,8 +13,10 @@ import { liveServices } from "../../persistence/store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 
 /**
- * Call it after a change to a user. A network's first deployer has not chosen its names, and others there may rely on
- * those with a dot. Short names are not recorded: they go on resolving, and must not hide another service.
+ * Call it after a change to a user. Once a network has a deployer, the aliases and host names of their services there
+ * stop resolving for other services. Its first deployer did not choose the existing ones, and others may rely on them,
+ * so those with a dot are recorded as shared. Short names are not: they go on resolving, and must not hide another
+ * service.
  */
 export function keepDottedNames(tx: WriteTx, usersBefore: readonly NormalizedUser[]): void {
   if (!isMigrated(tx, 5)) return;

@@ -33,7 +33,7 @@ export async function signIn(
 ): Promise<SignInResponse> {
   requireDaemon(context);
   const id = renewId || newId(random);
-  // Errors are returned where throwing them would undo the end of a sign-in.
+  // Throwing would roll the transaction back, so an error that comes with the removal of a sign-in is returned instead.
   const result = await store.update((tx): SignInResponse | SwarmError => {
     const provider = tx.ssoProviders.get(providerId);
     if (provider === undefined) throw unauthenticated("the cluster's sign-in settings changed; sign in again");
@@ -111,7 +111,10 @@ function storedIdentity({ users }: ReadTx, { email, groups, subject, username }:
   };
 }
 
-/** An admin could otherwise renew their own sign-in, or act under another's name. */
+/**
+ * Only a manager's daemon has validated the identity in a request. If users could make these calls, an admin could
+ * renew their own sign-in, or act under another's name.
+ */
 function requireDaemon({ caller }: CallContext): void {
   if (caller.kind === "user")
     throw new SwarmError("FailedPrecondition", "only a manager signs users in: run `tsswarm context login URL`");

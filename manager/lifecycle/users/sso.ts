@@ -20,7 +20,9 @@ export function ssoStatus(view: ReadTx): SsoStatus {
   return { spec: provider?.spec, hasClientSecret: (provider?.clientSecret ?? "") !== "" };
 }
 
-/** Replaces all settings, so that a stored secret is never sent to another issuer. Repeating a request changes nothing. */
+/**
+ * Replaces all settings, so that a stored secret is never sent to another issuer. Repeating a request changes nothing.
+ */
 export async function setSso({ random, store }: CredentialDeps, request: SetSsoRequest): Promise<SsoStatus> {
   const { clientSecret } = request;
   const spec = request.spec && validSpec(request.spec);

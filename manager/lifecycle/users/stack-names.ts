@@ -1,6 +1,6 @@
-// The names that a deployer may give to new objects, volumes, images and DNS aliases. Ownership comes from labels alone.
-// This rule only keeps a stack from taking a name that another stack needs: the longest prefix wins. A stack that only a
-// pattern grants counts as that pattern, so a deployer gains nothing by inventing a longer name.
+// The names that a deployer may give to new objects, volumes, images and DNS aliases. Ownership comes from labels
+// alone. This rule only keeps a stack from taking a name that another stack needs: the longest prefix wins. A stack
+// that only a pattern grants counts as that pattern, so a deployer gains nothing by inventing a longer name.
 
 import { UserRole } from "../../../proto/gen/users.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
@@ -73,7 +73,10 @@ export class StackNames {
     return this.#separator === "-" ? prefix.toLowerCase() : prefix;
   }
 
-  /** Stack shop outranks "shop_*". It ties with "shop-*" for images, or those stacks could build nothing. */
+  /**
+   * The length of the prefix, which decides who gets a name. Stack shop outranks the pattern "shop_*". For images it
+   * ties with "shop-*", because otherwise the stacks of that pattern could name no image.
+   */
   #rank(granted: string): number {
     return this.#prefix(granted).length - (granted.endsWith("_*") ? 0.5 : 0);
   }

@@ -1,4 +1,5 @@
-// `volume cancel` for moves, failovers, growths and conversions. It succeeds only once the operation can have no effect.
+// `volume cancel` for moves, failovers, growths and conversions. It succeeds only once the operation can have no
+// effect.
 
 import { childSignal } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -36,7 +37,9 @@ interface CancelDeps {
   readonly admitGrowth?: (view: ReadTx, home: NormalizedVolumeCopy) => void;
 }
 
-/** Throws FailedPrecondition if it is too late, or if the node does not respond. The cancellation then stays requested. */
+/**
+ * Throws FailedPrecondition if it is too late, or if the node does not respond. The cancellation then stays requested.
+ */
 export async function cancelOperation(
   deps: CancelDeps,
   { kind, volume }: CancelVolumeOperationRequest,
@@ -85,7 +88,10 @@ function requestCancellation(
   return homes;
 }
 
-/** The update pass then takes the size out of the service. A final copy may be installed at any time. */
+/**
+ * Cancels the conversion jobs, after which the update pass takes the size out of the service. It is too late once the
+ * final copy has begun, because the node may install that at any time.
+ */
 function abortConversions({ admitGrowth }: CancelDeps, tx: WriteTx, volume: string): void {
   const pending = tx.volumes.byName(volume).flatMap((copy) => {
     const job = pendingConversionOf(tx, copy);

@@ -113,7 +113,10 @@ function movesOf(tx: ReadTx, { fromRef, name }: CancelVolumeMoveRequest): readon
   return moves.filter((move) => isMoveActive(move) && move.volumes.includes(name));
 }
 
-/** Other tasks start again after a move, but a one-off command would stay half done. */
+/**
+ * A move stops the tasks that use the volume. Others start again afterwards, but a one-off command would stay half
+ * done, so it blocks the move.
+ */
 function whyInterrupts({ members }: MoveGroup): string | undefined {
   const name = members.find(({ service }) => isOneOff(service.spec))?.service.spec.name;
   return name && `that would stop a one-off command: wait until it has exited, or run "tsswarm service rm ${name}"`;

@@ -69,7 +69,7 @@ async function removeNextCopy(
   const id = newId(random);
   const copy = await store.update((tx) => {
     const copies = stackCopies(tx, selection);
-    // While the home exists, a deleted replica would be created again.
+    // The home is deleted first, because while it exists, a deleted replica would be created again.
     const next = copies.find(isPrimary) ?? copies[0];
     if (next === undefined) return undefined;
     const { createdAtMs, name, nodeId, stack = "" } = next;
@@ -120,7 +120,8 @@ function checkRemovable(
         `remove ${name}: node ${host} has a copy and is down: try again when it is back or removed`,
       );
     if (copy.stack !== undefined && copy.stack !== "") continue;
-    // The node then checks no owner, which only an admin may request and a 0.4.0 node rejects.
+    // The copy has no known stack, so the job would make the node delete it without checking its owner. Only an admin
+    // may request that, and a node of 0.4.0 rejects it.
     if (
       levelOfVersion(view.nodes.get(copy.nodeId)?.description.engineVersion ?? "") < ANY_OWNER_LEVEL &&
       anyOwner === true

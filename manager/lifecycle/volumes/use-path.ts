@@ -36,7 +36,9 @@ export async function usePath(
   return deps.store.update((tx) => recordPath(tx, { ...request, name, nodeRef: node.id }));
 }
 
-/** Asks the node, because a script runs this command as soon as its copy has finished. */
+/**
+ * Asks the node instead of reading its last report, because a script may run this command right after copying the data.
+ */
 async function hasPath(
   deps: NodeQueryDeps,
   { node, path }: { readonly node: NormalizedNode; readonly path: string },
@@ -80,7 +82,7 @@ export function recordPath(tx: WriteTx, { name, nodeRef, serviceRef }: UseVolume
   return { nodeId: node.id, hostname: nodeName(node), services, warnings: [] };
 }
 
-/** A task that still runs has written more than any copy has. */
+/** Throws if a task still writes to the old home, because the user's copy would lack its latest changes. */
 function checkStopped(tx: ReadTx, home: NormalizedVolumeCopy, services: readonly string[]): void {
   const running = tx.tasks
     .byNode(home.nodeId)

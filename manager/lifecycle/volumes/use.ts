@@ -33,7 +33,7 @@ export function useVolume(tx: WriteTx, { name, nodeRef, serviceRef }: UseVolumeR
   const replaced = replacedHomes(tx, copy, services);
   if (isOutdated || replaced.some(({ activation, disk }) => (activation ?? disk)?.lineage))
     activateCopy(tx, copy, { services, now: tx.atMs, ...(awaitsActivation(copy) ? copy.activation : {}) });
-  // A home without data would be released as unused.
+  // The copy is recorded as having data even if it is empty, because a home without data would be released as unused.
   else putCopies(tx, withHome(tx, { ...copy, hasData: true }, services));
   for (const other of conflictsOf(tx, name))
     tx.volumes.update({ ...other, inConflict: false, stale: other.stale || !isReplica(other) });

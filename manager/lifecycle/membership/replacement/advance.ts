@@ -25,7 +25,8 @@ export function advanceReplacement(situation: Situation, replacement: ManagerRep
       ...(isUndone && { demoteId: newNodeId }),
     };
   };
-  // A manager that the user has demoted is not promoted again.
+  // The old manager has left the Raft group, so it becomes a worker. It is recorded as eligible for a later promotion
+  // only if its spec still says manager, because otherwise a user has demoted it on purpose.
   if (isOldRemoved && view.nodes.get(oldNodeId)?.spec.role === NodeRole.MANAGER)
     return { demoteId: oldNodeId, status: { eligibleNodeIds: [...status.eligibleNodeIds, oldNodeId] } };
   const node = view.nodes.get(newNodeId);

@@ -32,7 +32,7 @@ export function chooseCandidate(situation: Situation): Choice {
   const preferences: readonly ((node: NormalizedNode) => number)[] = [
     ({ spec }) => Number(spec.availability !== NodeSpec_Availability.ACTIVE),
     (node) => (zoneOf(node) === undefined ? 1 : inZone(node)),
-    // Managers relay for nodes behind NAT.
+    // Managers relay the tunnel's traffic for nodes behind NAT, so a node with WireGuard is preferred.
     ({ description }) => Number(!hasWireGuard(description)),
   ];
   workers.sort((a, b) => preferences.map((cost) => cost(a) - cost(b)).find(Boolean) ?? compareText(a.id, b.id));

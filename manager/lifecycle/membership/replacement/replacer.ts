@@ -25,7 +25,10 @@ export interface ManagerReplacerOptions {
   readonly logger: Logger;
 }
 
-/** No event signals that a member is reachable or has caught up. It also gives a new leader time to find out. */
+/**
+ * The replacer polls, because no event signals that a member is reachable or has caught up. Waiting before the first
+ * step also gives a new leader time to find out which members are reachable.
+ */
 const POLL_MS = 1_000;
 
 export class ManagerReplacer {
@@ -61,7 +64,8 @@ export class ManagerReplacer {
       return step;
     });
     if (removeRaftId === undefined) return;
-    // Without a quorum, the removal would wait in the log, and take effect just when the old manager restores it.
+    // Without a quorum, the removal would wait in the log, and take effect just when the old manager returns and
+    // restores the quorum. The read barrier proves that there is one, and the decision is then checked again.
     await log.readBarrier(signal);
     if (this.#decide(store.view()).removeRaftId === removeRaftId) await log.removeMember(removeRaftId, signal);
   }

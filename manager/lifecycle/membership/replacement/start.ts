@@ -9,7 +9,9 @@ import { strandedWarnings } from "../../nodes/stranded.ts";
 import { type Choice, chooseCandidate, withRole } from "./candidates.ts";
 import { type Situation, type Step, canVote, isDead, isLocked, obstacleOf } from "./step.ts";
 
-/** Failed attempts count too, because each one gives another node the cluster's keys. */
+/**
+ * The least time between two replacements. Failed ones count too, because each gives another node the cluster's keys.
+ */
 const INTERVAL_MS = 3_600_000;
 const WARNINGS_MAX = 2;
 const { MANAGER, WORKER } = NodeRole;
@@ -17,7 +19,8 @@ const { MANAGER, WORKER } = NodeRole;
 export function startReplacement(situation: Situation): Step {
   const { cluster, now, view } = situation;
   const { managers: policy } = cluster.spec;
-  // The delay starts again after maintenance.
+  // An upgrade or reboot takes managers down on purpose, so it clears the vacancy, and the delay starts again
+  // afterwards.
   const vacancy = isMaintenanceActive(cluster.maintenance) ? undefined : vacancyOf(situation);
   if (policy === undefined || vacancy === undefined || now < vacancy.sinceAtMs + replaceAfterMsOf(policy))
     return { status: { vacancy } };

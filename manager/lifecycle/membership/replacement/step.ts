@@ -27,12 +27,18 @@ export interface Step {
   readonly removeRaftId?: number;
 }
 
-/** Either sign alone is not enough: a manager without a session may still vote, and Raft notices brief silences. */
+/**
+ * A manager is dead only if Raft cannot reach it and its node is down. Either sign alone is not enough: a manager
+ * without a session may still vote, and Raft reports even a brief interruption as unreachable.
+ */
 export function isDead(view: ReadTx, { nodeId, reachable }: MemberView): boolean {
   return !reachable && isDown(view.nodes.get(nodeId));
 }
 
-/** A forged claim can only postpone a replacement, which raises an alert. */
+/**
+ * Whether the manager claims to wait for its unlock key. The claim is not authenticated, but a forged one can only
+ * postpone a replacement, and a postponed replacement raises an alert.
+ */
 export function isLocked({ cluster, view }: Situation, nodeId: string): boolean {
   return cluster.autolock !== undefined && view.nodes.get(nodeId)?.status.locked === true;
 }

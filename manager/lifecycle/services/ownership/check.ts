@@ -1,5 +1,5 @@
-// Keeps a stack from changing what belongs to another. Only what a request adds is checked, so stacks that already share
-// something can still be deployed, scaled and rolled back.
+// Keeps a stack from changing what belongs to another. Only what a request adds is checked, so stacks that already
+// share something can still be deployed, scaled and rolled back.
 
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { type NormalizedStep, STACK_LABEL } from "../../../../proto/model/service/stack.ts";
@@ -21,7 +21,10 @@ interface Planned {
   readonly steps: readonly { readonly step: NormalizedStep }[];
 }
 
-/** Call it in the transaction that accepts the deploy, so that the later of two sees the first. Throws FailedPrecondition. */
+/**
+ * Call it in the transaction that accepts the deploy, so that the later of two sees the first. Throws
+ * FailedPrecondition.
+ */
 export function checkDeployOwnership(view: ReadTx, draft: Planned, { isPreview }: Pick<Neighbors, "isPreview">): void {
   const { stack } = draft;
   const steps = draft.steps.map(({ step }) => step);
@@ -47,7 +50,9 @@ function checkOwnership(
   if (isPreview) checkPreview(neighbors, specs);
 }
 
-/** The same for one service, as the CLI and `docker stack deploy` write it. One without a stack names its data itself. */
+/**
+ * The same for one service, as the CLI and `docker stack deploy` write it. One without a stack names its data itself.
+ */
 export function checkServiceOwnership(view: ReadTx, spec: Spec): void {
   const stack = spec.labels[STACK_LABEL];
   if (stack !== undefined)

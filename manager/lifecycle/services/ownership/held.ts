@@ -1,5 +1,6 @@
-// Keeps a permanent stack off what a preview holds. A preview takes only names that contain its own, but a branch's name
-// such as "data" may be in production's too, and a stack that was given an expiry later keeps all that it had.
+// Keeps a permanent stack from using the paths, hosts and ports that a preview (a stack with an expiry) holds. A
+// preview may take only names that contain its own, but they can still collide: a preview named after a branch, such as
+// "data", may match production's names, and a stack that was given an expiry later keeps all that it had.
 
 import { type SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";

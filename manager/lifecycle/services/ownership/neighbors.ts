@@ -11,7 +11,7 @@ import type { ReadTx } from "../../../persistence/store/tx.ts";
 import type { Write } from "../../../mechanisms/volumes/shared-data.ts";
 import { keysOf } from "../../../mechanisms/volumes/writers.ts";
 
-/** Equal templates already meet in the first slot. */
+/** The slots for which a per-slot mount is expanded. A few suffice, because equal templates collide in the first. */
 const SLOTS_MAX = 20;
 
 export interface Neighbors {
@@ -25,7 +25,7 @@ export interface Neighbors {
   readonly others: readonly NormalizedServiceSpec[];
 }
 
-/** Each write of a stack's service needs the accesses of all other services, whose specs are immutable. */
+/** A cache. Each write of a stack's service needs the accesses of all other services, and a spec never changes. */
 const ACCESSES = new WeakMap<NormalizedServiceSpec, readonly Write[]>();
 
 /** Unlike `writesOf`, it includes readers, jobs and services that are scaled to 0. */

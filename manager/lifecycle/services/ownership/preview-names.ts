@@ -1,5 +1,5 @@
-// Keeps a preview's DNS names apart from those of other stacks. A stack file makes each service's key an alias on all its
-// networks, so on a shared one a preview's "db" would answer for production's, and the reverse.
+// Keeps a preview's DNS names apart from those of other stacks. A stack file makes each service's key an alias on all
+// its networks, so on a shared one a preview's "db" would answer for production's, and the reverse.
 
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import type { ServiceSpec } from "../../../../proto/gen/specs.ts";

@@ -1,6 +1,6 @@
-// Confines a preview, which is a stack with an expiry. It is usually production's file under another name, so nothing in
-// the file can declare an exception. Whatever it writes to or creates has the stack's name in its own, which also
-// protects a stack that is deployed later.
+// Confines a preview, which is a stack with an expiry. A preview is usually production's file deployed under another
+// name, so nothing in the file can declare an exception. Whatever it writes to or creates must have the stack's name in
+// its own name, which also keeps it apart from stacks that are deployed later.
 
 import { type SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
@@ -27,7 +27,8 @@ export function checkPreview(neighbors: Neighbors, specs: readonly Spec[]): void
         `service ${spec.name}`,
         `other stacks could use ${key}: use a volume without a fixed name, put ${stack} in the name or path, or mount it read-only, as an external volume if it is one`,
       );
-    // A stack that is named after a branch, such as "db" or "data", finds its name in production's paths.
+    // Containing the stack's name is not enough: a stack that is named after a branch, such as "db" or "data", finds
+    // its name in production's paths. So the path must not hold one that another service writes to.
     const writer = theirs.find((each) => writesWithin(each, access));
     if (writer !== undefined)
       throw refusal(
@@ -56,7 +57,11 @@ export function checkPreviewSteps(view: ReadTx, stack: string, steps: readonly N
   }
 }
 
-/** A stack that is named after a branch, such as "api", may find its name in production's hosts. */
+/**
+ * Throws for a new host, port or Traefik name that lacks the stack's name. One that has it is still rejected if another
+ * service uses it, because a stack that is named after a branch, such as "api", may find its name in production's
+ * hosts.
+ */
 function checkClaims({ others, own, stack }: Neighbors, specs: readonly Spec[]): void {
   const had = own.flatMap(claimsOf);
   const isAdded = ({ key, selector, title }: Claim): boolean =>
@@ -78,7 +83,10 @@ function checkClaims({ others, own, stack }: Neighbors, specs: readonly Spec[]):
   }
 }
 
-/** A deploy has dropped such aliases, so this rejects those from `service create` and `service update`. */
+/**
+ * Throws for a new alias on a shared network that lacks the stack's name. A deploy has already dropped those
+ * (preview-names.ts), so they come from `service create` and `service update`.
+ */
 function checkAliases({ own, stack, view }: Neighbors, spec: Spec): void {
   const before = own.find(({ name }) => name === spec.name)?.task.networks ?? [];
   for (const { aliases, target } of spec.task.networks) {

@@ -1,4 +1,5 @@
-// Reads, renews and ends a stack's expiry. plan-expiry.ts decides it for a deploy, and manager/lifecycle/stacks/expiry/ acts on it.
+// Reads, renews and ends a stack's expiry. stacks/plan/expiry.ts decides it for a deploy, and stacks/expiry/ acts on
+// it.
 
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { notFound, preconditionError } from "../../../../proto/base/errors.ts";
@@ -39,7 +40,10 @@ export function renewed(expiry: NormalizedExpiry, now: UnixMs): NormalizedExpiry
   return { ...expiry, remainingMs: lifetimeMs, expiresAtMs: now + lifetimeMs, renewals: renewals + 1 };
 }
 
-/** A deploy renews the expiry only after its builds, and the data must last until then. */
+/**
+ * A deploy renews the expiry only after its builds, during which the stack could expire and lose its data. This leaves
+ * the stack an hour for them, or its whole lifetime if that is shorter.
+ */
 export function postponeExpiry(tx: WriteTx, stack: string): void {
   const expiry = expiryOf(tx, stack);
   if (expiry === undefined) return;
@@ -50,7 +54,9 @@ export function postponeExpiry(tx: WriteTx, stack: string): void {
     putExpiry(tx, stack, { ...renewed(expiry, tx.atMs), remainingMs, expiresAtMs });
 }
 
-/** `docker stack deploy` writes services one by one, so each such write counts as a deploy. Call it before the write. */
+/**
+ * `docker stack deploy` writes services one by one, so each such write counts as a deploy. Call it before the write.
+ */
 export function renewForService(tx: WriteTx, { labels }: NormalizedServiceSpec): void {
   const expiry = expiryOf(tx, labels[STACK_LABEL] ?? "");
   if (expiry === undefined) return;
@@ -75,7 +81,9 @@ export function checkNotExpired(expiry: NormalizedExpiry): void {
   if (hasExpired(expiry)) throw preconditionError(`stack ${expiry.stack} has expired and is being removed: ${fix}`);
 }
 
-/** Without any, the next deploy begins another stack of that name, which inherits no expiry. */
+/**
+ * Whether the stack has services. If not, the next deploy begins a new stack of that name, which inherits no expiry.
+ */
 export function hasServices(view: ReadTx, stack: string): boolean {
   return deployedServices(view).some(({ spec }) => belongsTo(spec, stack));
 }

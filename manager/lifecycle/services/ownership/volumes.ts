@@ -1,5 +1,5 @@
-// Rejects a write to another stack's data that the file does not declare. One file that is deployed under two names is the
-// usual cause: a volume's fixed `name`, a device or a host path is then the same in both stacks.
+// Rejects a write to another stack's data that the file does not declare. One file that is deployed under two names is
+// the usual cause: a volume's fixed `name`, a device or a host path is then the same in both stacks.
 
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import { Mount_Type } from "../../../../proto/gen/specs.ts";
@@ -28,7 +28,7 @@ export function checkVolumeOwners(neighbors: Neighbors, specs: readonly Normaliz
   for (const write of added) {
     const theirs = byKey.get(write.key) ?? [];
     if (isVolumeName(write)) checkVolume(neighbors, write, theirs);
-    // No declaration waives the rules for a preview's paths, which preview.ts has.
+    // A preview's paths are checked in preview.ts, whose rules no mount option can waive.
     else if (!neighbors.isPreview) checkPath(neighbors, write, theirs);
   }
 }
@@ -82,7 +82,11 @@ function checkPath({ view }: Neighbors, write: Write, all: readonly Write[]): vo
     );
 }
 
-/** Servers often have exports of the same name. One server may have several addresses, so a likely copy still counts. */
+/**
+ * Whether two mounts with the same path may be on one file server. Different servers often have exports of the same
+ * name, so the addresses are compared. One server may have several addresses, so a service that looks like a renamed
+ * copy of the other counts in any case.
+ */
 function mayBeOnOneServer(overlap: Overlap): boolean {
   const addressOf = ({ mount }: Write): string | undefined =>
     /(?:^|,)addr=([^,]+)/.exec(mount.volumeOptions["o"] ?? "")?.[1];

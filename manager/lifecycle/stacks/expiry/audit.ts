@@ -1,4 +1,5 @@
-// Writes the changes of expiries to the leader's audit log, because a stack expires without a call that could be audited.
+// Writes the changes of expiries to the leader's audit log, because a stack expires without a call that could be
+// audited.
 
 import type { AuditEntry } from "../../../../proto/gen/audit.ts";
 import { hasExpired, printLifetime } from "../../../../proto/model/service/expiry.ts";

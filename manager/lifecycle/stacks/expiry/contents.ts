@@ -17,7 +17,9 @@ import { VolumeNames, currentAndPreviousMounts, plannedServices } from "../../..
 import { originOf } from "../../../mechanisms/volumes/origin.ts";
 import { type Turn, write } from "../rollout/turn.ts";
 
-/** A node that stays down keeps the images of any further stacks. */
+/**
+ * Limits the jobs that pile up for a node that stays down. It keeps the images of any stack that expires after that.
+ */
 const IMAGE_JOBS_PER_NODE_MAX = 100;
 
 /** Whether a copy that is not recorded yet may be about to appear. */
@@ -30,7 +32,10 @@ export function awaitsVolumeWork(tx: ReadTx, expiry: NormalizedExpiry): boolean 
   return ownCopies(tx, expiry).some(({ name }) => isChanging(tx, name) || getsReplica(name));
 }
 
-/** A marked copy is no home and stale, so that the next stack of that name neither waits for it nor starts on it. */
+/**
+ * Marks the stack's copies for deletion. Each becomes stale and stops being a home, so that the next stack of that name
+ * neither waits for it nor starts on it.
+ */
 export function markVolumes(turn: Turn, expiry: NormalizedExpiry): void {
   const { tx } = turn;
   const mark = { expiryId: expiry.id, stale: true, homeOf: [], activation: undefined, inConflict: false };
@@ -42,7 +47,10 @@ export function markVolumes(turn: Turn, expiry: NormalizedExpiry): void {
       });
 }
 
-/** The next stack of that name is meant to start empty, so that raises no alert. */
+/**
+ * Forgets that the volume's backups came from this copy. The next stack of that name is meant to start empty, so its
+ * different data must raise no alert.
+ */
 function endBackupSeries(tx: WriteTx, copy: NormalizedVolumeCopy): void {
   for (const state of tx.backupStates.all())
     if (state.volume === copy.name && state.origin === originOf(copy))
@@ -62,7 +70,10 @@ export function removeImages(turn: Turn, { id, images: built }: NormalizedExpiry
   }
 }
 
-/** A volume gets the label only when it is created, and nodes report none for devices and plugins. */
+/**
+ * The copies to delete, which are found by the stack's label. A volume gets that label only when it is created, and
+ * nodes report none for devices and plugins, so volumes that the stack merely mounted stay.
+ */
 function ownCopies(tx: ReadTx, expiry: NormalizedExpiry): readonly NormalizedVolumeCopy[] {
   const { byDeployer, externalVolumes, sinceMs, stack } = expiry;
   const names = new VolumeNames(tx, currentAndPreviousMounts, plannedServices(tx));

@@ -1,6 +1,6 @@
-// Keeps a job for each copy that an expiry or volumes/first-data.ts has marked, however long its node is down, and
-// releases a copy that has come into use again. It runs after the scheduler, so no node gets a task together with the job
-// that deletes its volume.
+// Deletes the copies that an expiry or manager/mechanisms/volumes/first-data.ts has marked, however long their node is
+// down, and unmarks a copy that has come into use again. It runs after the scheduler, so no node gets a task together
+// with the job that deletes its volume.
 
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import type { VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
@@ -18,7 +18,9 @@ import { VolumeNames, currentAndPreviousMounts } from "../../../mechanisms/volum
 import { WakeTimes } from "../../../passes/wake-times.ts";
 
 const RETRY_MS = 30_000;
-/** No volume has this creation time, so a job with it deletes nothing, and succeeds only if the volume does not exist. */
+/**
+ * No volume has this creation time, so a job with it deletes nothing, and succeeds only if the volume does not exist.
+ */
 const UNREPORTED_AT_MS = 0;
 
 export class DeletionPass implements Pass {
@@ -53,7 +55,7 @@ export class DeletionPass implements Pass {
       tx.volumes.byName(name).filter(({ expiryId }) => expiryId !== undefined);
     const jobs = tx.volumeJobs.byVolume(name).filter(isOwn);
     const hasContainer = jobs.some((job) => hasFailed(job) && job.status.why?.code === "volume-in-use");
-    // A node reports no removal of a volume that it did not have.
+    // A node reports no removal of a volume that it did not have, so the job's success also counts as the deletion.
     const isDeleted = ({ expiryId, nodeId }: NormalizedVolumeCopy): boolean =>
       jobs.some((job) => job.nodeId === nodeId && job.ownerId === expiryId && hasSucceeded(job));
     for (const copy of markedCopies()) {
@@ -101,7 +103,10 @@ function isJobFor({ nodeId, work }: VolumeJob, copy: NormalizedVolumeCopy): bool
   return nodeId === copy.nodeId && isForUnreported === awaitsFirstReport(copy);
 }
 
-/** The scheduler keeps tasks off a marked copy, unless its name depends on the node. */
+/**
+ * Whether a marked copy is needed again. The scheduler keeps tasks off a marked copy, but not if the volume's name
+ * depends on the node, so the node's tasks are checked too.
+ */
 function isUsedAgain(tx: ReadTx, copy: NormalizedVolumeCopy): boolean {
   const node = tx.nodes.get(copy.nodeId);
   if (isHome(copy) || copy.activation !== undefined || node === undefined) return true;

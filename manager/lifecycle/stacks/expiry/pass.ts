@@ -86,7 +86,8 @@ export class ExpiryPass implements Pass {
     const expiresAtMs = Math.ceil(now + remainingMs);
     const hasDrifted = Math.abs(expiresAtMs - expiry.expiresAtMs) > DRIFT_MS_MAX;
     if (remainingMs > 0 && !hasDrifted && expiry.remainingMs - remainingMs < checkpointMs) return;
-    // Nobody is there to confirm that data in use loses its backups or replicas.
+    // If the removal would end the backups or replicas of data that stays in use, a user has to confirm it. Nobody can
+    // be asked here, so the expiry is paused instead.
     if (remainingMs === 0 && endedByStackRemoval(tx, stack).length > 0) {
       write(run, () => tx.expirations.update({ ...expiry, lifetimeMs: 0 }));
       return;

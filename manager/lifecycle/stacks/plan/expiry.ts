@@ -24,7 +24,7 @@ import {
 /** Older builds are left to `image prune`. */
 const IMAGES_MAX = 100;
 const EXTERNAL_VOLUMES_MAX = 500;
-/** Nodes date their volumes, and TLS keeps their clocks within this of the leader's. */
+/** A volume's creation time comes from its node's clock, which TLS keeps within this of the leader's. */
 const CLOCK_SKEW_MS = 3_600_000;
 
 interface Deploy extends Requester {

@@ -1,5 +1,5 @@
-// Finds the settings of a stack that the cluster's networks do not allow. The deploy is rejected unless `--ignore` names
-// them, as for the losses that a client finds in the files.
+// Finds the settings of a stack that the cluster's networks do not allow. The deploy is rejected unless `--ignore`
+// names them, as for the losses that a client finds in the files.
 
 import { equalValues } from "../../../../proto/base/equal.ts";
 import { preconditionError } from "../../../../proto/base/errors.ts";

@@ -23,7 +23,10 @@ export function withRequiredUserns(
   return withPrivateUserns(spec);
 }
 
-/** Only the plan knows whether a service changes. One that does not, such as a database, keeps running without one. */
+/**
+ * Adds the user namespace that the deployer must use to a service that the deploy changes. This happens here because
+ * only the plan knows which services change. An unchanged one, such as a database, keeps running without it.
+ */
 export function withAddedUserns(
   draft: Draft,
   spec: NormalizedServiceSpec,
@@ -44,7 +47,10 @@ function withPrivateUserns(spec: NormalizedServiceSpec): NormalizedServiceSpec {
   return { ...spec, task: { ...spec.task, container: { ...spec.task.container, usernsMode: USERNS_PRIVATE } } };
 }
 
-/** The file may never have had the key, because a flag or a former deployer can also set the mode. */
+/**
+ * Returns one line for each service that would lose its user namespace. The user may not expect that, because the mode
+ * can come from a flag or a former deployer, and need never have been in the file.
+ */
 export function usernsLossesOfDeploy(
   { planned, view }: Readonly<Record<"planned" | "view", ReadTx>>,
   stack: string,

@@ -57,7 +57,8 @@ export function changeOf(draft: Draft, requested: OrderedService): ServiceChange
   const change = { ...requested, spec, before, differences: [] };
   if (before === undefined) return { ...change, action: Action.CREATE };
   if (!equalValues(before.spec, stored)) {
-    // The Docker form can hold copies of values that the file has removed.
+    // `dockerForm` records how a Docker client wrote the spec. It is dropped, because it can hold copies of values that
+    // the file has removed.
     const withoutForm = { ...spec, dockerForm: undefined };
     return { ...change, spec: withoutForm, action: Action.UPDATE, differences: differencesOf(view, before, stored) };
   }

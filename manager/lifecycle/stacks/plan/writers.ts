@@ -18,7 +18,8 @@ export function addedWrites({ before, spec }: ServiceChange): readonly Write[] {
 
 /**
  * `theirs` are the writes of the services outside the file that stay. Throws FailedPrecondition if the file does not
- * list one of its own stack that it joins. services/only-writer.ts and ownership/volumes.ts have the rules for the rest.
+ * list one of its own stack that it joins. services/only-writer.ts and ownership/volumes.ts have the rules for the
+ * rest.
  */
 export function checkOtherWriters(draft: Draft, change: ServiceChange, theirs: readonly Write[]): void {
   const added = overlapsOf(draft.real, { ours: addedWrites(change), theirs });

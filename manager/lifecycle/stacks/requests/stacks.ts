@@ -58,7 +58,9 @@ import { limitedUser } from "../../../../proto/model/users/permissions.ts";
 import { isOneOff } from "../../../../proto/model/service/one-off.ts";
 
 export interface StackDeps extends ServiceDeps, NodeQueryDeps {
-  /** Throws if the caller may not carry out the plan. Except in a dry run, it runs in the transaction that stores it. */
+  /**
+   * Throws if the caller may not carry out the plan. Except in a dry run, it runs in the transaction that stores it.
+   */
   readonly admitStack?: (view: ReadTx, draft: Draft) => void;
   readonly needsUserns?: NeedsUserns;
   /** Throws if the deploy is sure to fail for a service that is already unavailable. */
@@ -118,9 +120,12 @@ export async function* deployStack(
   ];
   const plan = async (): Promise<void> => {
     await planStack(draft, stack, options);
-    // A plan shows the differences in any case, unless something irreversible comes before the deploy.
+    // A dry run skips this check, so that it shows the differences even for a stack that is down. With `requireIdle`,
+    // the client is about to do something irreversible before the deploy, and must learn now that the deploy would
+    // fail.
     if (!dryRun || options.requireIdle === true) deps.checkAvailable?.(draft);
-    // A deployer may use no plugin, and is told that instead.
+    // A deployer may use no volume plugin, and should get that error from `admitStack` instead of one about a missing
+    // driver.
     if (deps.admitStack === undefined) await checkVolumeDrivers(deps, draft, context.signal);
   };
   let changes: readonly WarningText[] = [];

@@ -96,7 +96,7 @@ function advance(turn: Turn, reach: ReachCheck): UnixMs | null {
 function clearUp(turn: Turn): UnixMs | null {
   const { deployment, now, tx } = turn;
   const isNewest = newestDeployment(tx, deployment.stack)?.id === deployment.id;
-  // A later deployment may need the object again.
+  // Only the newest deployment retries its deferred removals, because a later one may need those objects again.
   const deferred = isNewest ? turn.steps().filter(({ state }) => state === StepState.DEFERRED) : [];
   for (const step of deferred) release(turn, step);
   if (deferred.length > 0) return now + DEFERRED_POLL_MS;

@@ -15,8 +15,8 @@ import { type Turn, updateDeployment, updateStep, write } from "./turn.ts";
 const REASON_LENGTH_MAX = 4_000;
 
 /**
- * Adds it to the specs that are yet to be restored. Call it before undoing anything, because a route may be about to
- * leave the service that has its protection.
+ * Adds the routes' current protection to the specs that are yet to be restored. Call it before undoing anything,
+ * because a route may be about to leave the service that has its protection.
  */
 export function keepProtection(turn: Turn): void {
   const { tx } = turn;

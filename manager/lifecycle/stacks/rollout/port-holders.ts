@@ -1,5 +1,5 @@
-// Pruning is final and comes last, but a pruned service may be the program that has a port. Such a service is removed
-// ahead of the others, and returns if the deploy fails.
+// Pruning cannot be rolled back, so it comes last in a deploy. But a service that is to be pruned may hold a port that
+// a new service or the routers need. Such a service is removed early, and is restored if the deploy fails.
 
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { HOST_DRIVER } from "../../../../proto/model/network/driver.ts";
@@ -41,7 +41,8 @@ export function removePortHolders(turn: Turn, steps: readonly NormalizedStep[]):
 /** Stores a rollout's failure. If no rollback follows to restore the port holders, they return in the same write. */
 export function failRollout(turn: Turn, failed: NormalizedDeployment): void {
   const steps = failed.state === DeploymentState.FAILED ? turn.steps() : [];
-  // A removal that was planned to come first has a step that waits for it and replaces its service.
+  // A removal that the plan put first has a step that waits for it and replaces its service, so it stays. The other
+  // early removals are those of port holders.
   const awaited = new Set(steps.flatMap(({ after }) => after));
   const holders = steps.filter(({ action, position }) => action === Action.REMOVE_FIRST && !awaited.has(position));
   write(turn, () => {
@@ -57,7 +58,8 @@ function bringBack(turn: Turn, step: NormalizedStep): void {
       tx.deploymentSteps.update({ ...step, objectId: restoreService(turn, step), state: StepState.UNDONE }),
     );
   } catch (error) {
-    // A change that stays has taken its port or route, and so has replaced it.
+    // The service cannot return if a change that stays in effect has taken its port or route. That change has replaced
+    // it, so it is safe to continue.
     if (!isSwarmError(error)) throw error;
   }
 }

@@ -1,5 +1,5 @@
-// Holds a deployment whose services all run until clients can reach them, so that it can still be rolled back. Clients
-// rely on this verdict, and wait afterwards only for ACME.
+// Keeps a deployment open after all its services run, until clients can reach them, so that it can still be rolled back
+// if they cannot. The CLI and other API clients rely on this verdict, and wait afterwards only for ACME.
 
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { compose, quoted } from "../../../../proto/model/note.ts";
@@ -12,9 +12,12 @@ import { failRollout, removePortHolders } from "./port-holders.ts";
 import type { Turn } from "./turn.ts";
 import { failedForEarlierTrouble } from "./unchanged.ts";
 
-/** Nodes learn of a change only after its commit, so until they have had time to report, all seems well. */
+/**
+ * How long to wait for reports after a write. Nodes learn of a change only after its commit, so until they have had
+ * time to report, all seems well.
+ */
 const REPORT_MS = 1_000;
-/** A report may be from before the change, until the node tries again. */
+/** How long a failure must last to count. A report may be from before the change, until the node tries again. */
 const FAILURE_MS = 15_000;
 
 interface Found extends Obstacle {

@@ -29,7 +29,8 @@ export function hasStopped(tx: ReadTx, { objectId }: NormalizedStep): boolean {
   const tasks = tx.tasks.byService(objectId);
   if (!service.pendingDelete)
     return tasks.every((task) => wantsToRun(task.desiredState) || isTerminatedOrLost(tx, task));
-  // Exited tasks are about to be deleted, and the service with the last one. It holds its addresses until then.
+  // A removed service holds its addresses until it is deleted, which happens with its last task. So if it has no tasks
+  // or an exited one, that is worth waiting for. It counts as stopped only if all that remain are lost.
   return tasks.length > 0 && tasks.every((task) => !isTerminal(task.status.state) && isTerminatedOrLost(tx, task));
 }
 

@@ -56,7 +56,8 @@ export function advanceRollback(turn: Turn): void {
   if (!haveStopped(services.filter(({ state }) => state !== StepState.SKIPPED))) return;
   for (const step of turn.steps())
     if (!isSettled(turn, step) && !keepsForRoute(turn, step) && !keepsForService(turn, step)) release(turn, step);
-  // An interrupted update may yet fail, so it comes last, when it has the working version to fall back on as before.
+  // An update that the deployment interrupted is brought back last. It may yet fail, and must then find the restored
+  // version to roll back to, as it would have before the deploy.
   for (const step of turn.steps())
     if (step.specBefore !== undefined && step.state === StepState.UNDONE)
       orFail(turn, step, () => restoreHistory(turn, step));
@@ -145,7 +146,7 @@ function watch(turn: Turn, step: NormalizedStep): StepChange {
   const count = countText(standing, service);
   tx.looked(wanted);
   const { updateStatus: status } = service;
-  // Only the user can continue their own update.
+  // A user has updated the service during the rollback, and that update is paused. Only they may resume it.
   if (isPaused(status) && !isRollback(status) && !makesSameTasks(normalizeServiceSpec(step.specBefore), service.spec))
     return {
       state: StepState.FAILED,

@@ -45,7 +45,8 @@ export function advanceRollout(turn: Turn, reach: ReachCheck): void {
   for (const step of steps) {
     if (step.state === StepState.WAITING && !mayBegin(turn, step, passed, hasStarted)) continue;
     if (step.state === StepState.WAITING && step.action !== Action.KEEP) reach.restart(turn);
-    // An unchanged service that is down blocks only its dependents.
+    // An unchanged service is awaited here only if a changed one depends on it. `checkUnchanged` checks the others at
+    // the end.
     const isPassedOver = step.action === Action.KEEP && !awaited.has(step.position);
     const verdict: Verdict = isPassedOver ? { kind: "steady" } : advance(turn, currentStep(turn, step), created);
     isSteady &&= verdict.kind === "steady";
@@ -86,7 +87,8 @@ function advance(turn: Turn, step: NormalizedStep, created: Created): Verdict {
   if (step.state === StepState.WAITING) {
     const giver = awaitedGiver(turn, step);
     if (giver !== undefined) return { kind: "waiting", reason: unreleasedText(giver) };
-    // The step would be rolled back at once, which could stop a migration halfway.
+    // After the deadline, no step starts: it would be rolled back at once, which could stop a database migration
+    // halfway.
     if (turn.isOverdue && step.action !== Action.KEEP)
       return { kind: "waiting", reason: compose("it has not started") };
     const reason = attempt(turn, () => applyStep(turn, step));

@@ -89,7 +89,8 @@ export function serviceProgressOf(
     judgePortsAtMs !== undefined && ports.wrongAt(current) <= judgePortsAtMs;
   const hopeless = waiting.filter((slot) => isGivenUp || hasWrongPort(slot) || hasFailedPermanently(slot, service));
   const replicas = awaitedReplicas(spec, spec.autoscale === undefined ? [] : tx.tasks.byService(service.id));
-  // A deploy cannot add such replicas, and does not wait for those that a service already has.
+  // Replicas that the maximum per node leaves no room for are not awaited. A deploy cannot add any, but a service may
+  // already have them.
   const surplus = spec.task.placement.maxReplicasPerNode === 0 ? 0 : surplusOf(tx.nodes.all(), spec, replicas ?? 0);
   return {
     wanted: isIdle ? 0 : (nodes?.size ?? replicas ?? completionsOf(spec) ?? 0) - surplus,

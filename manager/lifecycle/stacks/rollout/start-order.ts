@@ -1,5 +1,5 @@
-// Decides when a step stops waiting for a service that has started but is not ready, because that service's health check
-// or routed port may need the step's own service.
+// Decides when a step stops waiting for a service that has started but is not ready, because that service's health
+// check or routed port may need the step's own service.
 
 import { type NormalizedStep, StepState } from "../../../../proto/model/service/stack.ts";
 import { isOutdated } from "../../../../proto/model/task/outdated.ts";
@@ -32,7 +32,10 @@ export function mayBegin(
   });
 }
 
-/** Only the latest version counts, or else a sidecar would join the earlier one. */
+/**
+ * Whether a task of the step's service has started. Only the latest version counts, or else a sidecar would join the
+ * network of a task that is about to be replaced.
+ */
 export function hasStarted(step: NormalizedStep, { tx }: Turn): boolean {
   const service = liveService(tx, step.objectId);
   const isStarted = (state: TaskState): boolean => state === TaskState.STARTING || state === TaskState.RUNNING;

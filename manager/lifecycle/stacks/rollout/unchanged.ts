@@ -61,7 +61,11 @@ function standingNote(service: NormalizedService, progress: ServiceProgress): No
   return trouble === undefined ? compose(count) : compose(`${count}; `, trouble.reason);
 }
 
-/** A service that was unavailable before the deploy is no reason to put old versions on data that may be converted. */
+/**
+ * Fails a deployment because of a service that was unavailable before it. If a job has run or a new image has started
+ * on its data, the data may be converted, and the old versions may not read it. The earlier trouble does not justify
+ * that risk, so there is no rollback then.
+ */
 export function failedForEarlierTrouble(turn: Turn, reason: Note): NormalizedDeployment {
   const { deployment, now } = turn;
   const advice = `\nIt was unavailable before this deploy. To deploy anyway, add --ignore ${IGNORE_UNAVAILABLE}.`;
@@ -80,13 +84,18 @@ function whyIrreversible(tx: ReadTx, step: NormalizedStep): string | undefined {
   return isConverted === true ? `the new image of ${step.name} has started on its data` : undefined;
 }
 
-/** The deploy may have removed the cause of an earlier failure, for example with new credentials or a fixed database. */
+/**
+ * Whether the failure is from before the deploy's changes came up, and the task gets another attempt. That attempt is
+ * awaited, because the deploy may have removed the cause, for example with new credentials or a fixed database.
+ */
 function awaitsRetry(turn: Turn, failure: Failure): boolean {
   const endedAtMs = turn.tx.tasks.get(failure.taskId ?? "")?.endedAtMs ?? Infinity;
   return endedAtMs <= changesUpAtMs(turn) && isRetried(turn.tx, failure);
 }
 
-/** Whether the failed task's slot gets another attempt. Without a task, only its successor can have told of the failure. */
+/**
+ * Whether the failed task's slot gets another attempt. Without a task, only its successor can have told of the failure.
+ */
 export function isRetried(tx: ReadTx, { taskId = "" }: Failure): boolean {
   const ended = tx.tasks.get(taskId);
   if (ended === undefined) return true;

@@ -83,7 +83,7 @@ export class Admission {
   /** Returns the spec with its images pinned. `before` is the service's current spec. Throws PermissionDenied. */
   async admit(spec: NormalizedServiceSpec, before: NormalizedServiceSpec | undefined): Promise<NormalizedServiceSpec> {
     const { container } = spec.task;
-    // In both cases the service keeps the image that it has.
+    // An unchanged name without a digest keeps the image that the service has, so there is nothing to verify.
     const isKept = container.imageDigest === undefined && container.image === before?.task.container.image;
     const pin = isKept ? undefined : await this.#pin(container);
     const mounts = [];

@@ -21,7 +21,8 @@ export class BuildLeases {
   update({ buildId, limit, state, userId }: BuildSlotRequest): boolean {
     const nowMs = this.#clock.monotonicMs();
     for (const [id, { endMs }] of this.#leases) if (id === buildId || endMs <= nowMs) this.#leases.delete(id);
-    // The builds that this one waits for may not have reached a new leader yet.
+    // A new leader knows no running builds until their managers renew the leases, so for one lease period it gives no
+    // slot to a build that is already waiting.
     if (state === State.ENDED || (state === State.WAITING && nowMs < this.#startMs + LEASE_MS)) return false;
     const others = [...this.#leases.values()].filter((each) => each.userId === userId);
     if (state !== State.RUNNING && others.length >= limit) return false;

@@ -36,7 +36,7 @@ export function deployedDigest(view: ReadTx, user: NormalizedUser, image: string
   const latest = ownServices(view, user)
     .toSorted((a, b) => b.meta.version - a.meta.version)
     .flatMap(({ spec }) => imagesOf(spec.task.container))
-    // The digest of project files is not verified.
+    // Project files are skipped, because nothing has verified their digest.
     .find((each) => each.files === undefined && repositoryOfImage(each.image) === repositoryOfImage(image));
   return latest && imageDigestOf(latest);
 }

@@ -1,5 +1,5 @@
-// Decides which objects a deployer, or a viewer with stacks, may know of. ../view/ then masks the values of those objects.
-// A kind that is missing here does not compile.
+// Decides which objects a deployer, or a viewer with stacks, may know of. manager/control/view/ then masks the values
+// of those objects. A kind that is missing here does not compile.
 
 import type { NormalizedFile, NormalizedService, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { isPredefined } from "../../../../proto/model/network/filters.ts";
