@@ -24,7 +24,7 @@ import { openTestHistory } from "../../support/manager/history.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
 import type { ApiCall } from "../../support/cli/scripted-api.ts";
 import { type CommandOutcome, type CommandSetup, runCommand } from "../../support/cli/run-command.ts";
-import { OPERATIONS } from "../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../manager/app/leader/operations.ts";
 
 const STEP_MS = 1_000;
 /** The same interval as a manager's history writer. */

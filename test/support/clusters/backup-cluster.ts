@@ -27,7 +27,7 @@ import { EpochCluster } from "./epoch-cluster.ts";
 import { ManualClock } from "../time/manual-clock.ts";
 import { LOCAL, clientOf } from "./network-control.ts";
 import { type CommandOutcome, runCommand } from "../cli/run-command.ts";
-import { OPERATIONS } from "../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../manager/app/leader/operations.ts";
 
 const ROUNDS_MAX = 2_000;
 

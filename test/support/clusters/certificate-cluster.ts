@@ -19,7 +19,7 @@ import { normalizeService } from "../../../proto/model/objects.ts";
 import type { NormalizedCertificate } from "../../../proto/model/routes/certificates.ts";
 import { memoryStore, webSpec } from "../manager/cluster-state.ts";
 import { LOCAL } from "./network-control.ts";
-import { OPERATIONS } from "../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../manager/app/leader/operations.ts";
 
 export const HOST = "shop.example.com";
 

@@ -22,7 +22,7 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { CallOptions, Client } from "../../../proto/rpc/methods.ts";
 import { addCluster, addNode, memoryStore, webSpec } from "../manager/cluster-state.ts";
 import { ManualClock } from "../time/manual-clock.ts";
-import { OPERATIONS } from "../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../manager/app/leader/operations.ts";
 
 export const LOCAL: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 

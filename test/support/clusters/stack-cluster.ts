@@ -22,7 +22,7 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 import { LOCAL, clientOf } from "./network-control.ts";
-import { OPERATIONS } from "../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../manager/app/leader/operations.ts";
 
 const ROUNDS_MAX = 5_000;
 

@@ -20,7 +20,7 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { addCluster, addNode, memoryStore } from "../manager/cluster-state.ts";
 import { ManualClock, settled } from "../time/manual-clock.ts";
 import { LOCAL } from "./network-control.ts";
-import { OPERATIONS } from "../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../manager/app/leader/operations.ts";
 
 export interface Agent {
   readonly table: NetworkTableCopy;

@@ -17,7 +17,7 @@ import { type Directories, MOUNTS, VOLUME_IMAGE } from "../mounts.ts";
 import type { Access, Testbed } from "../testbed.ts";
 import { ModelCluster } from "./cluster.ts";
 import { DIRS } from "./disk.ts";
-import { OPERATIONS } from "../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../manager/app/leader/operations.ts";
 
 const TICK_MS = 1_000;
 /** Longer than any delay of the leader in these sequences. */

@@ -16,7 +16,7 @@ import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
 import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 import { addNode, addService, addTask, memoryStore } from "../../../support/manager/cluster-state.ts";
-import { OPERATIONS } from "../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../manager/app/leader/operations.ts";
 
 const LOCAL: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 const EXIT: StreamFrame = { frame: { $case: "exit", value: { code: 0 } } };

@@ -22,7 +22,7 @@ import type { CallContext } from "../../../../proto/rpc/caller.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { addNode, memoryStore, webSpec } from "../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
-import { OPERATIONS } from "../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../manager/app/leader/operations.ts";
 
 const LOCAL: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 const { PAUSE, PROMOTE, RESUME } = SteerUpdateRequest_Action;

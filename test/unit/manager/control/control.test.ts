@@ -31,7 +31,7 @@ import {
   memoryStore,
   webSpec,
 } from "../../../support/manager/cluster-state.ts";
-import { OPERATIONS } from "../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../manager/app/leader/operations.ts";
 
 const LOCAL: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 const WORKER: CallContext = {

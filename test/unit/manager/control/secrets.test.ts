@@ -25,7 +25,7 @@ import { newUserKey } from "../../../support/manager/users.ts";
 import { SetSsoRequest, SignInRequest } from "../../../../proto/gen/sso.ts";
 import { RunServiceRequest } from "../../../../proto/gen/one-off.ts";
 import { openWorld } from "../features/readiness/world.ts";
-import { OPERATIONS } from "../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../manager/app/leader/operations.ts";
 
 const OPERATOR: Caller = { kind: "local" };
 const WORKER: Caller = { kind: "node", nodeId: "n1", role: "worker", clusterId: "c1", addr: "10.0.0.2:1" };

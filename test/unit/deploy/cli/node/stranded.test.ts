@@ -10,7 +10,7 @@ import { MoveCluster } from "../../../../support/clusters/move-cluster.ts";
 import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { runCommand } from "../../../../support/cli/run-command.ts";
 import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
-import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
 
 const WORKERS = { constraints: ["node.role==worker"] };
 

@@ -10,7 +10,7 @@ import { runCommand } from "../../../../support/cli/run-command.ts";
 import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { addCluster, addNode, memoryStore } from "../../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
-import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
 
 /** Each node supports user namespaces or not. */
 async function open(nodes: Record<string, boolean> = { m1: true }) {

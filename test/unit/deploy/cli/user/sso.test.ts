@@ -27,7 +27,7 @@ import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { addCluster, memoryStore } from "../../../../support/manager/cluster-state.ts";
 import { newUserKey } from "../../../../support/manager/users.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
-import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
 
 const SET = "sso set --issuer https://id.example/o/swarm/ --client-id swarm --client-secret-file -";
 

@@ -15,7 +15,7 @@ import { addCluster, memoryStore } from "../../../../support/manager/cluster-sta
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
 import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/cli/run-command.ts";
-import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
 
 type Run = (line: string, setup?: CommandSetup) => Promise<CommandOutcome>;
 

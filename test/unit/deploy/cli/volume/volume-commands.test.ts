@@ -13,7 +13,7 @@ import { VolumePolicy } from "../../../../../proto/gen/specs.ts";
 import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { type CommandOutcome, runCommand } from "../../../../support/cli/run-command.ts";
 import { NFS, VolumeCluster, local } from "../../../../support/clusters/volume-cluster.ts";
-import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
 
 /**
  * The service db runs on node a with this mount. The cluster settles after each call, and the CLI's clock runs fast.

@@ -36,7 +36,7 @@ import { addNode } from "../../../../support/manager/cluster-state.ts";
 import { MemorySink } from "../../../../support/agent/memory-sink.ts";
 import { createTestUser } from "../../../../support/manager/users.ts";
 import { because } from "../../../../../proto/base/reason.ts";
-import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
 
 export type Role = "viewer" | "limited" | "other" | "owner" | "admin";
 

@@ -27,7 +27,7 @@ import {
   memoryStore,
   webSpec,
 } from "../../../../support/manager/cluster-state.ts";
-import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
 
 const never = new AbortController().signal;
 const list = { filters: [] };

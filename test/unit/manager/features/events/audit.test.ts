@@ -12,7 +12,7 @@ import { RegistryLogin } from "../../../../../proto/gen/specs.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { addCluster, memoryStore, webSpec } from "../../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
-import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
 
 const ALICE = { ...LOCAL, caller: { kind: "local", user: "alice" } } as const;
 

@@ -22,7 +22,7 @@ import { makeClusterCa } from "../../../../support/manager/cluster-ca.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
 import { LOCAL, clientOf } from "../../../../support/clusters/network-control.ts";
 import { runCommand } from "../../../../support/cli/run-command.ts";
-import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
 
 const HOUR_MS = 3_600_000;
 

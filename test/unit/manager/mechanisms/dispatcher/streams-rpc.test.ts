@@ -24,7 +24,7 @@ import { unixChannel } from "../../../../../proto/rpc/channel.ts";
 import type { Client } from "../../../../../proto/rpc/methods.ts";
 import { RpcServer } from "../../../../../proto/rpc/server.ts";
 import { addCluster, addNode, addTask, memoryStore } from "../../../../support/manager/cluster-state.ts";
-import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
 
 const never = new AbortController().signal;
 const EXIT: StreamFrame = { frame: { $case: "exit", value: { code: 7 } } };

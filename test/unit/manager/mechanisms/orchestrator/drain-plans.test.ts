@@ -30,7 +30,7 @@ import { COPYING, MoveCluster, STARTING } from "../../../../support/clusters/mov
 import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { runCommand } from "../../../../support/cli/run-command.ts";
 import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
-import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
 
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
 const NODES = ["a", "b", "c", "d"];

@@ -19,7 +19,7 @@ import { declaredMounts } from "../../../../../proto/model/volume/anonymous.ts";
 import { AutoscaleSimulation } from "../../../../support/clusters/autoscale-simulation.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { VolumeCluster } from "../../../../support/clusters/volume-cluster.ts";
-import { OPERATIONS } from "../../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
 
 const FILES = { path: "./app.db", stack: "shop", content: "c", privateCopy: true };
 const COPY = Mount.create({

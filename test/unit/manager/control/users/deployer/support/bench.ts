@@ -20,7 +20,7 @@ import { collectPages } from "../../../../../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../../../../../proto/rpc/stack-messages.ts";
 import { LOCAL, make } from "../../../../../../support/clusters/network-control.ts";
 import { StackCluster } from "../../../../../../support/clusters/stack-cluster.ts";
-import { OPERATIONS } from "../../../../../../../manager/lifecycle/membership/operations.ts";
+import { OPERATIONS } from "../../../../../../../manager/app/leader/operations.ts";
 
 /** Any subset of a message's fields, at any depth. */
 export type Fields = Readonly<Record<string, unknown>>;
