@@ -5,9 +5,7 @@ import { errorText } from "../../proto/base/errors.ts";
 import { matchesHash } from "./hashes.ts";
 
 parentPort?.on("message", ([password, hash]: [Uint8Array, string]) => {
-  try {
-    parentPort?.postMessage(matchesHash(Buffer.from(password), hash));
-  } catch (error) {
-    parentPort?.postMessage(errorText(error));
-  }
+  void matchesHash(Buffer.from(password), hash)
+    .catch((error: unknown) => errorText(error))
+    .then((result) => parentPort?.postMessage(result));
 });

@@ -19,7 +19,7 @@ import { errorText, invalid } from "../../../proto/base/errors.ts";
 import { joinHostPort } from "../../../proto/base/ip.ts";
 import { type AddressRule, checkHost, guardedLookup } from "../../image/registry/address-rule.ts";
 import { bareHost, proxyFor } from "../../image/registry/proxy.ts";
-import { type SocksTarget, readBytes, socksConnect } from "../../image/registry/socks.ts";
+import { type SocksTarget, socksConnect } from "../../image/registry/socks.ts";
 import { basicAuthOf } from "./source-url.ts";
 
 export interface GitProxy extends Disposable {
@@ -122,6 +122,15 @@ async function readTarget(client: Socket): Promise<SocksTarget> {
   const bytes = await (type === 3 ? counted() : readBytes(client, type === 4 ? 16 : 4));
   const address = type === 4 ? bytes.toString("hex").replaceAll(/.{4}(?=.)/g, "$&:") : bytes.join(".");
   return { host: type === 3 ? bytes.toString() : address, port: (await readBytes(client, 2)).readUInt16BE() };
+}
+
+/** Leaves later bytes in the socket. Does not settle if the connection ends first. */
+async function readBytes(socket: Socket, bytes: number): Promise<Buffer> {
+  for (;;) {
+    const data = socket.read(bytes) as Buffer | null;
+    if (data?.length === bytes) return data;
+    await new Promise((resolve) => socket.once("readable", resolve));
+  }
 }
 
 async function dial(target: SocksTarget, proxy: URL | undefined, { clock, forbids, signal }: Dialing): Promise<Socket> {

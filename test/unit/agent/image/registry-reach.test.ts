@@ -166,6 +166,7 @@ test("connects through a SOCKS5 proxy with a password, and still verifies the re
   assert.deepEqual(proxy.targets, ["registry.test:5002", "192.0.2.1:443"]);
   await refused(resolve("me:hush@"), "Unavailable", /^(?!.*hush).*SOCKS proxy 127.*: wrong user or password/);
   await refused(resolve(""), "Unavailable", /SOCKS proxy 127.*: authentication required/);
+  await refused(resolve(`me:${"x".repeat(256)}@`), "Unavailable", /SOCKS proxy 127.*: .* longer than 255 bytes/);
 });
 
 test("a request that waits for a silent proxy can be canceled", async () => {
