@@ -1,6 +1,6 @@
 // Generates a key and a certificate signing request (PKCS #10, RFC 2986). The request carries only the key, because the
-// cluster assigns the identity. It is encoded by hand to avoid loading a certificate library on every worker.
-// So is the self-signed certificate of a router.
+// cluster assigns the identity. It is encoded by hand, as is the self-signed certificate of a router, because every
+// worker makes requests to join and to renew, and @peculiar/x509 would then cost it 7 MB while idle.
 
 import { createPublicKey, generateKeyPair, sign } from "node:crypto";
 import { promisify } from "node:util";

@@ -1,5 +1,6 @@
 // Selects the proxy for a server from HTTPS_PROXY, HTTP_PROXY and NO_PROXY, or their lowercase forms. Follows the rules
-// of Go programs such as Docker.
+// of Go programs such as Docker. Node's `proxyEnv` and proxy-from-env both fail our test of NO_PROXY, because they ignore
+// CIDR entries and do not exempt loopback addresses, so this is written by hand.
 
 import { BlockList, isIP } from "node:net";
 import { preconditionError } from "../../../proto/base/errors.ts";

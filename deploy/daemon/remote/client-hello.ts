@@ -1,5 +1,6 @@
 // Reads the server name from a TLS ClientHello (RFC 8446, sections 4.1.2 and 5.1, and RFC 6066, section 3) without
 // consuming it. The name only selects a TLS server. It proves nothing.
+// read-tls-client-hello fails our test of a ClientHello that spans several records, so this is written by hand.
 
 import type { Socket } from "node:net";
 
