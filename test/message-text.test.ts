@@ -15,7 +15,7 @@ const FOREIGN: Readonly<Record<string, string>> = {
   "agent/redis/check-write-only.ts": "Redis",
   "agent/redis/connection.ts": "Redis",
   "deploy/cli/build/progress/steps.ts": "BuildKit's protocol",
-  "deploy/client/errors.ts": "grpc-js",
+  "deploy/client/errors.ts": "Node",
   "deploy/client/small-files.ts": "Node",
   "deploy/daemon/http/server/body.ts": "JSON.parse",
   "deploy/docker/compose/text/batches.ts": "yaml",

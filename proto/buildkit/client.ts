@@ -48,6 +48,11 @@ export class GrpcClient {
     this.#session = session;
   }
 
+  /** False once either end has started to close the connection. */
+  get isOpen(): boolean {
+    return !this.#session.closed && !this.#session.destroyed;
+  }
+
   close(): void {
     this.#session.destroy();
   }
@@ -81,7 +86,7 @@ export class GrpcClient {
   open<A, B>(method: Method<A, B>, { signal, metadata = {} }: CallOptions): ClientCall<A, B> {
     signal.throwIfAborted();
     const failures = this.#failures;
-    if (this.#session.closed || this.#session.destroyed) throw failures.broken("it was closed");
+    if (!this.isOpen) throw failures.broken("it was closed");
     const headers = { ":method": "POST", ":path": method.path, "content-type": "application/grpc", te: "trailers" };
     // Cancel through a signal: closing the stream would first end the requests normally, as if they were complete.
     const cancel = new AbortController();

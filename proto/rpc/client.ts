@@ -15,7 +15,7 @@ export function createClient<S extends Service>(service: S, channel: RpcChannel)
   return Object.fromEntries(entries) as Client<S>;
 }
 
-export function clientMethod(
+function clientMethod(
   method: Method,
   channel: RpcChannel,
 ): (request: never, options: CallOptions) => Promise<unknown> | AsyncIterable<unknown> {

@@ -4,7 +4,7 @@ import { hasReason, isSwarmError } from "../../../proto/base/errors.ts";
 import { rpcSocketOf } from "../../../proto/base/socket-links.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import { LocalService } from "../../../proto/gen/local.ts";
-import { SocketChannel } from "../../../proto/rpc/direct/channel.ts";
+import { SocketChannel } from "../../../proto/rpc/http2/socket-channel.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
 import { cannotConnect, daemonError } from "../errors.ts";
 

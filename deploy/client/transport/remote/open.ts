@@ -4,6 +4,7 @@
 import { abortable } from "../../../../proto/base/abort.ts";
 import { isSwarmError, unlessInvalid } from "../../../../proto/base/errors.ts";
 import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
+import type { Connect } from "../../../../proto/rpc/http2/calls.ts";
 import { parseEndpoint } from "../../contexts/endpoint.ts";
 import { ENDPOINTS_MAX } from "../../contexts/parse.ts";
 import { resolveSelection } from "../../contexts/resolve.ts";
@@ -15,7 +16,6 @@ import type { Transports } from "../transports.ts";
 import { type Candidates, contextFor } from "./commands.ts";
 import { type Chosen, chooseEndpoint, isTemporary } from "./failover.ts";
 import { Link } from "./link.ts";
-import type { Connect } from "./rpc.ts";
 import { SSH_CONNECT_MS } from "./ssh.ts";
 import { nodeDialer, upgradeToRpc } from "./upgrade.ts";
 

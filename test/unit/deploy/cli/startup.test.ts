@@ -39,6 +39,8 @@ interface Loaded {
 }
 
 const SLOW_BUILT_IN = /^NativeModule (crypto|tls|http2|zlib|child_process|worker_threads|internal\/fs\/promises)$/;
+/** node:http2 loads these, so only a command without gRPC calls can avoid them. */
+const HTTP2_BUILT_IN = /^NativeModule (crypto|tls|http2|internal\/fs\/promises)$/;
 const SLOW_SCRIPT = /^(node_modules\/(?!commander|@bufbuild)|native\/|proto\/fields\/)/;
 const SCRIPTS_MAX = 65;
 
@@ -73,12 +75,12 @@ async function fakeDaemon(t: TestContext, dir: string): Promise<string> {
   return sockets.rpc;
 }
 
-for (const [line, prints] of [
-  ["service ls", / web /],
-  ["node ls", /^n1 \*/m],
-  ["ps", /^CONTAINER ID/],
-  ["__complete service s", /^scale\t/],
-  ["__complete service rm w", /^web\t/],
+for (const [line, prints, usesGrpc] of [
+  ["service ls", / web /, true],
+  ["node ls", /^n1 \*/m, true],
+  ["ps", /^CONTAINER ID/, false],
+  ["__complete service s", /^scale\t/, false],
+  ["__complete service rm w", /^web\t/, true],
 ] as const) {
   test(`tsswarm ${line} loads little code, and all of it from the code cache`, async (t) => {
     const dir = temporaryDir(t);
@@ -92,7 +94,7 @@ for (const [line, prints] of [
     assert.equal(scripts[0]?.name, "deploy/cli/main.ts");
     assert.ok(builtIn.includes("NativeModule net"));
     assert.deepEqual(
-      builtIn.filter((name) => SLOW_BUILT_IN.test(name)),
+      builtIn.filter((name) => SLOW_BUILT_IN.test(name) && !(usesGrpc && HTTP2_BUILT_IN.test(name))),
       [],
     );
     assert.deepEqual(

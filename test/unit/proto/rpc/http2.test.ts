@@ -1,13 +1,15 @@
 // Runs the same calls with and without grpc-js, which must behave alike.
 
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { type ServerHttp2Stream, createServer as createHttp2Server } from "node:http2";
+import { createServer as createHttp2Server } from "node:http2";
 import { type Server, type Socket, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { promisify } from "node:util";
 import { aborted } from "../../../../proto/base/abort.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
@@ -15,8 +17,7 @@ import { because } from "../../../../proto/base/reason.ts";
 import { framed } from "../../../../proto/buildkit/messages.ts";
 import { unixChannel } from "../../../../proto/rpc/channel.ts";
 import { createClient } from "../../../../proto/rpc/client.ts";
-import { DIRECT_CALLS_MAX, SocketChannel } from "../../../../proto/rpc/direct/channel.ts";
-import { Http2Request } from "../../../../proto/rpc/direct/request.ts";
+import { SocketChannel } from "../../../../proto/rpc/http2/socket-channel.ts";
 import { MESSAGE_BYTES_MAX } from "../../../../proto/rpc/limits.ts";
 import type { Client, Handlers } from "../../../../proto/rpc/methods.ts";
 import { RpcServer, localCaller, sameAccess } from "../../../../proto/rpc/server.ts";
@@ -48,14 +49,16 @@ class Fixture {
   readonly path: string;
   readonly client: Client<typeof SERVICE>;
   readonly sockets: Socket[] = [];
+  readonly close: () => void;
   readonly #t: TestContext;
 
   constructor(t: TestContext, transport: string) {
-    const dir = mkdtempSync(join(tmpdir(), "direct-"));
+    const dir = mkdtempSync(join(tmpdir(), "http2-"));
     this.#t = t;
     this.path = join(dir, "s");
-    const channel = transport === "direct" ? new SocketChannel(this.path) : unixChannel(this.path);
+    const channel = transport === "node:http2" ? new SocketChannel(this.path) : unixChannel(this.path);
     this.client = channel instanceof SocketChannel ? channel.client(SERVICE) : createClient(SERVICE, channel);
+    this.close = () => channel.close();
     t.after(() => {
       channel.close();
       for (const socket of this.sockets) socket.destroy();
@@ -79,7 +82,7 @@ class Fixture {
 }
 
 function onBoth(name: string, body: (fixture: Fixture) => Promise<void>): void {
-  for (const transport of ["direct", "grpc-js"])
+  for (const transport of ["node:http2", "grpc-js"])
     test(`${transport}: ${name}`, { timeout: 60_000 }, (t) => body(new Fixture(t, transport)));
 }
 
@@ -201,31 +204,50 @@ onBoth("a socket with another protocol is reported", async (f) => {
   await assert.rejects(f.client.unary("go", { signal }), UNREACHABLE);
 });
 
-test("direct calls leave no connection in the server, and later calls share one", { timeout: 60_000 }, async (t) => {
-  const f = new Fixture(t, "direct");
+test("calls share one connection, and closing leaves none in the server", { timeout: 60_000 }, async (t) => {
+  const f = new Fixture(t, "node:http2");
   await f.serve({ stream: waiting().stream });
-  for (const waitsForResponse of [true, false]) {
+  for (let count = 0; count < 64; count++) await f.client.unary("go", { signal });
+  for (const waitsForResponse of [false, true]) {
     const controller = new AbortController();
     const reading = Array.fromAsync(f.client.stream("go", { signal: controller.signal }), () => controller.abort());
     if (!waitsForResponse) controller.abort();
     await assert.rejects(reading, { code: "Cancelled" });
   }
-  for (let count = 0; count < 2 * DIRECT_CALLS_MAX; count++) await f.client.unary("go", { signal });
-  assert.equal(f.sockets.length, DIRECT_CALLS_MAX + 1);
-  for (const socket of f.sockets.slice(0, -1))
-    if (!socket.closed) await new Promise((resolve) => socket.once("close", resolve));
+  f.close();
+  assert.equal(f.sockets.length, 1);
+  for (const socket of f.sockets) if (!socket.closed) await new Promise((resolve) => socket.once("close", resolve));
 });
 
-test("a direct request answers pings, and decodes every printable character", { timeout: 60_000 }, async (t) => {
-  const f = new Fixture(t, "direct");
-  // The server uses the Huffman code only if that is shorter.
-  const value = `${"a".repeat(300)}${PRINTABLE}`;
-  const server = createHttp2Server().on("stream", (stream: ServerHttp2Stream, { echo }) =>
-    stream.session?.ping(() => stream.respond({ echo }, { endStream: true })),
+test("a call in progress continues after closing, and a later one is rejected", { timeout: 60_000 }, async (t) => {
+  const f = new Fixture(t, "node:http2");
+  await f.serve();
+  const response = f.client.unary("go", { signal });
+  f.close();
+  assert.equal(await response, "go");
+  await assert.rejects(f.client.unary("go", { signal }), { code: "Cancelled" });
+});
+
+test("the call after a failed or dropped connection opens another", { timeout: 60_000 }, async (t) => {
+  const f = new Fixture(t, "node:http2");
+  await assert.rejects(f.client.unary("go", { signal }), { ...UNREACHABLE, message: /ENOENT/ });
+  await f.serve({ stream: waiting().stream });
+  await assert.rejects(
+    Array.fromAsync(f.client.stream("go", { signal }), () => f.sockets[0]?.destroy()),
+    UNREACHABLE,
   );
-  await f.listen(server);
-  const headers = { ":method": "POST", ":scheme": "http", ":authority": "localhost", ":path": "/", echo: value };
-  const request = new Http2Request(f.path, headers, Buffer.alloc(0));
-  await Array.fromAsync(request.body());
-  assert.deepEqual(request.trailers, { echo: value });
+  assert.equal(await f.client.unary("go", { signal }), "go");
+});
+
+test("a script that does not close its channel waits for its calls, and then exits", { timeout: 60_000 }, async (t) => {
+  const f = new Fixture(t, "node:http2");
+  await f.serve();
+  const script = `
+    import { SocketChannel } from "${import.meta.resolve("../../../../proto/rpc/http2/socket-channel.ts")}";
+    const stream = { path: "/test/Stream", responseStream: true, requestSerialize: Buffer.from, responseDeserialize: String };
+    const client = new SocketChannel(process.argv[1]).client({ stream });
+    for (const text of ["a", "b"])
+      console.log(...(await Array.fromAsync(client.stream(text, { signal: new AbortController().signal }))));`;
+  const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", script, f.path]);
+  assert.equal(stdout, "a\nb\n");
 });
