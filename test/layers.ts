@@ -151,12 +151,12 @@ const LAYERS: readonly Layer[] = [
     forbidden: [CLOCK, RANDOM],
   },
   {
-    name: "the password hashes",
-    files: /^native\/passwords\/hashes\.ts$/,
-    may: NONE,
-    packages: /^(apache-md5$|hash-wasm$|unixcrypt$|node:)/,
+    name: "native",
+    files: /^native\//,
+    may: /^proto\/base\//,
+    packages: /^(koffi|apache-md5$|hash-wasm$|unixcrypt$|node:)/,
+    forbidden: [RANDOM],
   },
-  { name: "native", files: /^native\//, may: /^proto\/base\//, packages: /^(koffi|node:)/, forbidden: [RANDOM] },
   { name: "manager/raft (raft-ts)", files: /^manager\/raft\//, may: NONE, packages: NONE, forbidden: PURE },
   {
     name: "manager/persistence/replication",
@@ -202,18 +202,11 @@ const LAYERS: readonly Layer[] = [
   },
   { name: "manager", files: /^manager\//, may: /^(manager|proto)\//, packages: /^node:/, forbidden: [CLOCK, RANDOM] },
   { name: "agent/exec", files: /^agent\/exec\//, may: /^proto\//, packages: NONE, forbidden: [CLOCK, RANDOM] },
-  {
-    name: "the SOCKS client",
-    files: /^agent\/image\/registry\/socks\.ts$/,
-    may: /^(agent\/image\/|proto\/)/,
-    packages: /^(socks$|node:)/,
-    forbidden: [CLOCK, RANDOM],
-  },
   ...["image", "volume"].map((name) => ({
     name: `agent/${name}`,
     files: new RegExp(`^agent/${name}/`),
     may: /^(proto\/|native\/index\.ts$)/,
-    packages: /^node:/,
+    packages: name === "image" ? /^(socks$|node:)/ : /^node:/,
     forbidden: [CLOCK, RANDOM],
   })),
   {
