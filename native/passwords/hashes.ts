@@ -1,10 +1,12 @@
 // Compares passwords with the hashes of htpasswd files. This blocks for up to a second, so it runs in a worker thread.
 
 import { hash, timingSafeEqual } from "node:crypto";
-import apacheMd5 from "apache-md5";
+import apacheMd5Module from "apache-md5";
 import { bcryptVerify } from "hash-wasm";
 import { verify as shaCryptVerify } from "unixcrypt";
 
+/** The package's types declare a `default` property, but it exports the function itself. */
+const apacheMd5 = apacheMd5Module as unknown as typeof apacheMd5Module.default;
 /** bcrypt ignores the rest of a password, but the library rejects it. */
 const BCRYPT_BYTES_MAX = 72;
 
