@@ -80,7 +80,10 @@ export class AnonymousVolumePass implements Pass {
   }
 }
 
-/** After a restore, only an adopted task may know the names. */
+/**
+ * A task whose volumes already have names counts too. After a restore of the cluster's state, the service may lack
+ * those names, and only an adopted task has them.
+ */
 function mayHaveDataToKeep({ spec, status }: NormalizedTask): boolean {
   const isKept = (mount: Mount): boolean => isKeptVolume(mount) || isKeptCopy(mount) || isKeepableCopy(mount);
   return status.container?.anonymousVolumes !== undefined || spec.container.mounts.some(isKept);
@@ -166,7 +169,8 @@ function keepVolumes(tx: WriteTx, id: string, run: KeepRun): StepResult {
     },
   };
   const isNamed = equalValues(mounts, container.mounts);
-  // A standby was prepared without the volume, so another takes its place. A move fails when its task gains a volume.
+  // A standby was prepared without the named volume, so another takes its place. A placeholder is left alone, because
+  // its move fails anyway when the task gains a volume.
   const standby = isNamed ? undefined : later.find((other) => isLive(other) && !isPlaceholder(other));
   if (standby !== undefined && standby.replaces !== id && isLive(task)) return 1;
   const replaced = standby === undefined ? [] : [standby, { ...named.task, id: "" }];
@@ -183,7 +187,10 @@ function keepVolumes(tx: WriteTx, id: string, run: KeepRun): StepResult {
   return 2;
 }
 
-/** The home pass derives a home only from a task that should run, and this one may be deleted before its node reports. */
+/**
+ * Returns the homes of the newly named volumes. The home pass cannot be relied on for them: it derives a home only from
+ * a task that should run, and this one may be deleted before its node reports the volumes.
+ */
 function homesOf(
   tx: ReadTx,
   { service, task }: { readonly service: NormalizedService; readonly task: NormalizedTask },

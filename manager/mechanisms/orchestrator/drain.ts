@@ -133,7 +133,10 @@ export class DrainPass implements Pass {
   }
 }
 
-/** Unlike a failing health check, a closed port never ends a task, so the drain would wait forever. */
+/**
+ * When to evict a task whose routed ports stay closed. Unlike a failing health check, a closed port never ends a task,
+ * so the drain would otherwise wait forever for it to serve.
+ */
 function portsGivenUpAt(tx: ReadTx, { task, service, slot }: Found): UnixMs {
   if (!reportsClosedPorts(task) || slot.outgoing !== undefined) return Infinity;
   return task.meta.updatedAtMs + new PortDeadline(service, () => tx.tasks.byService(service.id)).limitMs(task);
@@ -143,12 +146,16 @@ function portsGivenUpAt(tx: ReadTx, { task, service, slot }: Found): UnixMs {
 function hasNoStandby({ task, service }: Found): boolean {
   if (isPlaceholder(task)) return false;
   if (isJob(service.spec)) return true;
-  // The others move once they run. Another drain may have just stopped a predecessor, and a successor that waits for
-  // its address could lose its room.
+  // A replica is evicted only if it has not started, because it can get a standby once it serves. Two kinds wait for
+  // that even before they start: a successor, whose predecessor another drain may have just stopped, and a task with a
+  // static address, whose successor could lose its room while it waits for the address.
   return !isServing(task) && !hasStarted(task) && task.replaces === "" && !hasStaticAddress(service, task);
 }
 
-/** Whether the task stays until this pass moves it. One that is not needed yet is simply replaced. */
+/**
+ * Whether the task stays until this pass moves it. The enforce pass replaces a placeholder, or a successor whose
+ * predecessor still runs, at once.
+ */
 export function staysInDrain(tx: ReadTx, task: NormalizedTask, node: NormalizedNode): boolean {
   if (!isDrainedGracefully(task, node)) return false;
   return isServing(task) || (!isPlaceholder(task) && predecessorOf(tx, task) === undefined);

@@ -76,7 +76,7 @@ export class Evictions {
     const isReplica = isServing(task) && !isJob(service.spec);
     const isNeeded = isReplica && !canSpareTask(service.spec, tx.tasks.byService(service.id));
     const target = isNeeded || book === undefined ? undefined : successorNode(tx, { book, task, now: run.now });
-    // The target of a volume move takes its tasks even while drained.
+    // The successor can get the same node, because the target of a volume move takes its tasks even while drained.
     if (target === undefined || target.node.id === task.nodeId) {
       if (isReplica || reportsClosedPorts(task)) this.#waiting.add(task.id);
       return;

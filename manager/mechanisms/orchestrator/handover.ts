@@ -73,7 +73,8 @@ export class HandoverPass implements Pass {
     if (writer === undefined ? stopsBefore(tx, service, standby) === undefined : writer.lostMount !== undefined)
       return 1;
     if (standby.desiredState !== TaskState.READY && !wasAssigned(standby)) {
-      // It was created when the two could overlap. A desired state never decreases, so it is replaced with a standby.
+      // The successor was created when the two tasks could overlap, so its desired state is RUNNING. A desired state
+      // never decreases, so the successor is replaced with a standby.
       const { restarts, restartedAtMs } = standby;
       const options = { ...run, id: this.#newId(), delayMs: 0, restarts: { restarts, restartedAtMs } };
       return replaceTask(tx, { old: standby, service }, options) ? 1 : "full";
@@ -111,8 +112,9 @@ function mayStopNow(tx: ReadTx, { service, standby, outgoing }: Handover): boole
 }
 
 /**
- * Delayed standbys, waiting for an image or a node, can all become ready at once, even after their update has ended.
- * Slots that the update has given up on do not block the slots that it is working on.
+ * Whether the update's parallelism lets one more task stop. Standbys that waited for an image or a node can all become
+ * ready at once, even after their update has ended, so the limit is checked here too. Slots that the update has given
+ * up on do not block the slots that it is working on.
  */
 function isWithinParallelism(tx: ReadTx, service: NormalizedService, standby: NormalizedTask): boolean {
   const { parallelism } = currentPlan(service);

@@ -77,7 +77,10 @@ export class MoveTasksPass implements Pass {
     return !isServing(task) || isJob(service.spec) || this.#prepare(tx, { old: task, service }, run);
   }
 
-  /** Adds a placeholder, unless an update is about to replace the task on the source. A paused one gives way. */
+  /**
+   * Adds a placeholder, unless an update is about to replace the task on the source. The successor that a paused update
+   * has prepared is withdrawn first.
+   */
   #prepare(tx: WriteTx, { old, service }: Pair, { limit, now }: Run): boolean {
     const slot = slotOf(tx, old);
     if (slot === undefined || old.slot === 0) return true;
@@ -149,7 +152,10 @@ export class MoveTasksPass implements Pass {
   }
 }
 
-/** A held update keeps the task's version, but not a placement that the move has overtaken. */
+/**
+ * While an update is held, a successor keeps the task's version. It still gets the service's latest placement, because
+ * the old one may exclude the move's target.
+ */
 function heldVersionOf(tx: ReadTx, { old, service }: Pair): TaskVersion | undefined {
   const like = versionAfter(tx, service, old);
   return like && { ...like, spec: { ...like.spec, placement: service.spec.task.placement } };

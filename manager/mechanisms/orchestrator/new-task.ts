@@ -132,7 +132,8 @@ export function replaceTask(
     !hasStaticAddress(service, old) ||
     usesStandby(service.spec) ||
     isHeldByVolume(tx, service, old);
-  // A move without a cause is forced. Any other move to a new version waits until that version is prepared.
+  // Without a cause, the task must leave at once. With one, if the successor has a new version, the task keeps running
+  // until that version is prepared.
   const isUntried = ofUpdate !== "" && options.cause !== undefined;
   const runsOn = isServing(old) && (isUntried || (options.startFirst === true && mayRunOn));
   // The predecessor of a running task can stop, even if the succeed pass has not reached it yet.
@@ -167,7 +168,8 @@ function causeOf(tx: ReadTx, old: NormalizedTask, service: NormalizedService): s
 /** Whether the successor is outdated or needless while its still-running predecessor matches the service again. */
 export function isReverting(tx: ReadTx, { current, outgoing }: Slot, service: NormalizedService): boolean {
   if (outgoing === undefined || !isServing(outgoing)) return false;
-  // A standby for a placement that was taken back is never outdated, because the new placement does not exclude it.
+  // If an update changed only the placement and was taken back, its standby is not outdated, because the restored
+  // placement does not exclude it. It is recognized by its version number instead.
   const isNeedless =
     current.cause === UPDATE_CAUSE &&
     current.desiredState === TaskState.READY &&

@@ -36,7 +36,8 @@ export class ReapPass implements Pass {
     if (event.kind === "task") this.#mark(event.object);
     else if (event.kind === "service") {
       this.#dirtyServices.add(event.object.id);
-      // A task that was kept as the record of a host path has no event of its own.
+      // A task that is the only record of a host path's home can be deleted once its service is removed. No task event
+      // marks its slot then, so all slots are checked.
       if (event.object.pendingDelete) this.#dirtyAll.add(event.object.id);
     } else if (event.kind === "node") {
       if (event.action === "remove") {

@@ -69,7 +69,7 @@ export function nextMove(
   if (sample === undefined || partnersOf(view, service).length > 0) return undefined;
   const fuller = fullerOf(service.id);
   const sources = [...new Set(up.map(({ nodeId }) => nodeId))].flatMap((id) => book.get(id) ?? []).sort(fuller);
-  // The scheduler would put a node's last task back on its data.
+  // The last task on a node that has the service's data is not moved, because the scheduler would put it back there.
   const filled = new Set(copiesWithData(view, service, sample).map(({ nodeId }) => nodeId));
   const source = sources.find((load) => load.tasksOf(service.id) > 1 || !filled.has(load.node.id));
   const task = up.find(({ nodeId }) => nodeId === source?.node.id);

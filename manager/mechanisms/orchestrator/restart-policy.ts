@@ -19,7 +19,8 @@ export function mayRestart(task: NormalizedTask, policy: RestartPolicy): boolean
   // The policy covers processes that exit. A task that never got its image is always retried, and one that was
   // stopped by its node is always replaced.
   if (failedToPull(task.status) || isStoppedByNode(task.status)) return true;
-  // Compose would have left it running.
+  // Compose leaves an unhealthy container running. A task that was stopped as unhealthy is therefore replaced whatever
+  // its restart policy.
   if (task.spec.composeLifecycle === true && task.jobIteration === 0 && hasTaskReason(task.status, "unhealthy"))
     return true;
   if (policy.condition === RestartPolicy_Condition.NONE) return false;

@@ -35,7 +35,10 @@ export function hasTiedSlots({ spec }: NormalizedService): boolean {
   return hasExclusiveData(spec) || staticNetworks({ slot: 1, spec: spec.task }).length > 0;
 }
 
-/** Traffic must not decide which node's data stays in use. */
+/**
+ * Whether a scale-down removes the tasks with the fewest open requests first. It does not if that would let traffic
+ * decide which node's data stays in use.
+ */
 export function removesIdleFirst(service: NormalizedService, held: readonly Slot[]): boolean {
   if (taskRoutesOf(service.spec).length === 0 || hasTiedSlots(service)) return false;
   const nodeIds = new Set(held.map((slot) => taskOf(slot).nodeId).filter((id) => id !== ""));

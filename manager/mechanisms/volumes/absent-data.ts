@@ -24,7 +24,8 @@ export function absentDataFilters(tx: ReadTx, task: VolumeTask): readonly Filter
   if (service === undefined) return [];
   const owned = usesOf(service, task).flatMap(({ isOwner, name }) => (isOwner ? name : []));
   return expectedData(tx, service, task).map((name) => {
-    // The rules for homes keep an owner off a missing one, with advice that also names its replicas and backups.
+    // If the task owns the volume, filter.ts already keeps it off a missing home, and gives better advice, which names
+    // the replicas and backups. So a missing copy counts here only for the task's other volumes.
     const isMissing = ({ id: nodeId }: NormalizedNode): boolean =>
       !owned.includes(name) && tx.volumes.get(copyId({ name, nodeId }))?.missing === true;
     const isAbsent = (node: NormalizedNode): boolean => unmountedAt(node, name) !== undefined || isMissing(node);

@@ -1,5 +1,7 @@
-// Decides whether a service has a say in an existing volume. A deployer's mount names the stack that the volume must
-// belong to. If the node has not reported the volume's label, such a mount counts only once the node has accepted it.
+// Decides whether a service may claim an existing volume, for example as its home. A deployer's mount names the stack
+// that the volume must belong to, and a node rejects the mount if the volume's label differs. If the node has not
+// reported that label, the leader cannot compare it, so the mount counts only once the node is known to have accepted
+// it.
 
 import type { Mount } from "../../../proto/gen/specs.ts";
 import type {
@@ -45,7 +47,7 @@ export function claimantsOf(tx: ReadTx, node: NormalizedNode, name: string): rea
   return new VolumeNames(tx, (service) => (isForeignTo(tx, service, name) ? [] : homedMounts(service))).on(node)(name);
 }
 
-/** Any template may expand to the copy's name. */
+/** The service's mounts with the copy's name. Without one, returns all templated mounts, since any may expand to it. */
 function mountsOf({ spec }: NormalizedService, { name }: NormalizedVolumeCopy): readonly Mount[] {
   const { mounts } = spec.task.container;
   const exact = mounts.filter(({ source }) => source === name);

@@ -1,4 +1,5 @@
-// Finds services that mount the same volume name but get different copies, although no mount says so. Read-only.
+// Finds services that mount the same volume name but run on different nodes, and so get separate copies, although no
+// mount has the option `per-node`. Read-only.
 
 import type { Mount } from "../../../proto/gen/specs.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";

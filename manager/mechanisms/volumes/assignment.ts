@@ -70,7 +70,7 @@ export function assignVolumes(tx: WriteTx, task: NormalizedTask, node: Normalize
   const checks = [volumes.required, volumes.requiredPaths, volumes.servedPaths, volumes.pathMounts].flat().length;
   return {
     volumes: checks > 0 || warning !== "" || volumes.movesHome ? volumes : undefined,
-    // The others become homes when the task has started.
+    // A copy that the service is not admitted to yet (admission.ts) becomes its home only when the task has started.
     copies: first
       .map(here)
       .filter((copy) => isAdmitted(tx, service, copy))
@@ -78,7 +78,11 @@ export function assignVolumes(tx: WriteTx, task: NormalizedTask, node: Normalize
   };
 }
 
-/** The node's tasks that were assigned before it reported a mount, with that mount. One may be created after a reboot. */
+/**
+ * Returns the node's unstarted tasks that lack a mount point which the node has since reported for one of their host
+ * paths, with that mount point added. The node may reboot before it creates the container, and must then be able to
+ * tell that the disk is not mounted.
+ */
 export function tasksWithNewMounts(tx: ReadTx, node: NormalizedNode): readonly NormalizedTask[] {
   return tx.tasks.byNode(node.id).flatMap((task) => {
     const service = task.status.state < TaskState.STARTING ? tx.services.get(task.serviceId) : undefined;

@@ -53,8 +53,9 @@ export function isHomeInUse(tx: ReadTx, { homeOf, name }: NormalizedVolumeCopy):
 }
 
 /**
- * Returns the records to write to make `copy` the home of these services. The former users of a copy follow the last
- * service that leaves it. A copy that is no longer a home becomes stale if it has data.
+ * Returns the records to write to make `copy` the home of these services. When no existing service uses the previous
+ * home any more, the remaining names in its `homeOf` move to `copy` too. A copy that is no longer a home becomes stale
+ * if it has data.
  */
 export function withHome(
   tx: ReadTx,

@@ -1,5 +1,5 @@
-// A mount may only name a volume that was created on a file server or with a plugin. A node that cannot reach that volume
-// would create an empty local one instead. Read-only.
+// A mount can give just the name of a volume that was created on a file server or with a plugin. A node that cannot
+// reach that volume would create an empty local one instead, so this finds the nodes that can. Read-only.
 
 import type { NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
@@ -37,7 +37,8 @@ export function externalCopiesFor(
     )
     .map((node) => ({ ...copyOn(tx, node, name), shared: true }));
   const copies = [...onOwnExport(tx, service, known), ...withPlugin];
-  // Constraints may keep a service away from a volume that only has the same name, unless it has used that one.
+  // If the constraints exclude every node with the external volume, the service probably means another volume with the
+  // same name. It is then tied to the external one only if one of its tasks has already used that.
   const isUsed = ({ nodeId }: NormalizedVolumeCopy): boolean => {
     const node = tx.nodes.get(nodeId);
     if (node !== undefined && meetsPlacement(node, service.spec.task.placement)) return true;

@@ -131,7 +131,7 @@ function byData(question: FilterContext): VolumeFilter | undefined {
   return isBound ? onlyWithData(question, { uses: [], requirements }) : preferred(question, uses, () => true);
 }
 
-/** For replicas that have a copy on each node. */
+/** The filter for replicas that have a copy on each node. It fills the nodes that already have data first. */
 function dataFirst(question: FilterContext): VolumeFilter | undefined {
   const { tx, book, service, task, filters } = question;
   const requirements = awaitedData(tx, service, task);
@@ -250,11 +250,12 @@ function preferred(
   const copies = uses.flatMap(({ isOwner, name }) =>
     tx.volumes.byName(name).filter(({ nodeId, shared }) => (isOwner ? !tried.has(nodeId) : !shared)),
   );
-  // A job has no home, and a new run removes its earlier tasks, so it always takes the oldest copy.
+  // A job has no home, and a new run removes the tasks that show where the last one ran. So that every run finds the
+  // same data, it prefers the oldest copy that has data.
   const ofJob = (isJob(service.spec) && !isFree ? copies.filter(({ shared }) => !shared) : []).toSorted(
     (a, b) => Number(b.hasData) - Number(a.hasData) || a.meta.createdAtMs - b.meta.createdAtMs,
   );
-  // Only data keeps a task on a node where it fails repeatedly.
+  // A node where the service fails repeatedly is avoided, unless it has the task's data.
   const isSound = (load: NodeLoad): boolean => !load.isFaulty(service.id, task.meta.createdAtMs);
   const loads = [...book.all()].filter((load) => isAllowed(load) && acceptsAll(filters, load));
   const hasPath = uses.some(({ isOwner, name }) => isOwner && isHostPath(name));
@@ -267,7 +268,7 @@ function preferred(
       ...room,
       (load) => isSound(load) || copies.some(({ hasData, nodeId }) => hasData && nodeId === load.node.id),
       ...ofJob.map(({ nodeId }) => onOneOf([nodeId])),
-      // A directory that was renamed is still on the same node.
+      // If the mount's host path changed because its directory was renamed, the data is on the node of the old path.
       onOneOf(hasPath && hasOneSlot(service) ? pathHomesOf(tx, service).map(({ nodeId }) => nodeId) : []),
       onOneOf(copies.map(({ nodeId }) => nodeId)),
     ]),

@@ -15,11 +15,14 @@ import { copyOn, putCopies } from "./copies.ts";
 import { operationOn } from "./epochs/busy.ts";
 import { VolumeNames, currentAndPreviousMounts } from "./names.ts";
 
-/** Nodes date their volumes. One that seems older than this stays, although its record is new. */
+/**
+ * A volume's creation time comes from its node's clock, which may be this far behind. A volume that seems older than
+ * that existed before the service and is not deleted, even if its record is new.
+ */
 const CLOCK_SKEW_MS = 60_000;
-/** A task that stays unhealthy for this long may be in use anyway, as after an outage or a long timeout. */
+/** The volumes of an older service are never deleted: its task may be in use although it never became healthy. */
 const AGE_MAX_MS = 1_800_000;
-/** They are marked in the transaction that removes the service. */
+/** All copies are marked in the transaction that removes the service, so their number is limited. */
 const COPIES_MAX = 150;
 
 /**
@@ -29,7 +32,7 @@ const COPIES_MAX = 150;
 export function discardFirstData(tx: WriteTx, service: NormalizedService, sinceMs: UnixMs): void {
   const { id, revision, spec } = service;
   const mounts = spec.task.container.mounts.filter(isNamedAnonymous);
-  // Somebody has updated it, and may rely on its data.
+  // A revision above 1 means that a user has updated the service, and may rely on its data.
   if (mounts.length === 0 || revision > 1) return;
   if (tx.atMs - service.meta.createdAtMs > AGE_MAX_MS || mayHaveServed(tx, service)) return;
   const [own, others] = [
@@ -89,7 +92,10 @@ function unrecordedCopies(
   return new Map(copies.filter(({ id }) => tx.volumes.get(id) === undefined).map((copy) => [copy.id, copy]));
 }
 
-/** Tasks that have left the history may have run until the oldest remaining one was created. */
+/**
+ * Whether a task may have run long enough to hold real data. Tasks that were deleted from the history are assumed to
+ * have run from the creation of the service until that of the oldest remaining task.
+ */
 function mayHaveServed(tx: WriteTx, { id, meta }: NormalizedService): boolean {
   return tx.tasks.byService(id).some((task) => {
     const isOldest = task.generation > 1 && tx.tasks.bySlot(task).every((each) => each.generation >= task.generation);

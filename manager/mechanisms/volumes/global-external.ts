@@ -1,5 +1,5 @@
-// A global service cannot choose its nodes, so each of them must have an external volume that the service only names.
-// Read-only.
+// Checks that every node of a global service has the external volumes that it mounts by name alone. Such a task cannot
+// go to another node, and its own would create an empty local volume instead. Read-only.
 
 import { shortList } from "../../../proto/base/text.ts";
 import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
@@ -40,7 +40,10 @@ export function whyUnreached(
   return `external volume ${source} is not on ${shortList(lacking.sort(), NODES_NAMED_MAX)}, where the task would get a local one instead: create it there, or add a constraint; for separate copies, ${declare}`;
 }
 
-/** A node that has any volume of that name creates none, so the tasks that already use a local one go on. */
+/**
+ * Returns why a global task must wait for an external volume. A node that already has a volume of that name creates no
+ * new one, so a task that has been using a local volume there is not held back.
+ */
 export function unreachedVolume(
   tx: ReadTx,
   service: NormalizedService,
@@ -54,7 +57,10 @@ export function unreachedVolume(
   return reason === undefined ? undefined : { reason, isLasting: true };
 }
 
-/** Stack files, Docker's too, give every other volume the stack's label. */
+/**
+ * Whether a stack file declared the volume as `external`. Every other volume of a stack gets the stack's label, also
+ * from Docker, so a mount without labels, options or a driver must be external.
+ */
 function isDeclaredExternal({ spec }: NormalizedService, mount: Mount): boolean {
   const { volumeDriver, volumeLabels, volumeOptions, volumePerNode, volumeStack } = mount;
   const isOnlyNamed = volumeDriver === "" && Object.keys({ ...volumeLabels, ...volumeOptions }).length === 0;

@@ -31,7 +31,10 @@ export class HomePass implements Pass {
   readonly #dirtyNodes = new Set<string>();
   readonly #dirtyTasks = new Set<string>();
   readonly #dirtyCopies = new Set<string>();
-  /** The homes of host paths could not be stored before. */
+  /**
+   * Set when the format level changes. Homes of host paths cannot be stored at a low level, so all services are then
+   * checked again.
+   */
   #hasNewLevel = false;
 
   observe(event: StoreEvent): void {
@@ -129,7 +132,10 @@ function changesOf(
   return withHome(tx, { ...copy, hasData: true }, [service.spec.name]);
 }
 
-/** The service that a job prepares a volume for may be scheduled before the node reports the files. */
+/**
+ * Marks the volumes that a job's task has written to as having data. Otherwise the service that the job prepares them
+ * for could be scheduled elsewhere before the node reports the files.
+ */
 function filledByJob(tx: ReadTx, task: NormalizedTask, node: NormalizedNode): readonly NormalizedVolumeCopy[] {
   const endedAtMs = isTerminal(task.status.state) ? task.endedAtMs : Infinity;
   return writtenBy(task)

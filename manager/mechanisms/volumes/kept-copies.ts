@@ -30,7 +30,10 @@ export function keptCopiesOf(view: ReadTx, holder: Holder): readonly Mount[] {
   });
 }
 
-/** The spec for a task that matches it. A started task's copy gets its volume only from `keptCopiesOf`. */
+/**
+ * Returns the service's task spec as it is stored in an up-to-date task. A started task keeps its own mounts of private
+ * copies, because only `keptCopiesOf` may give those a volume.
+ */
 export function withOwnCopies(spec: NormalizedTask["spec"], task: NormalizedTask): NormalizedTask["spec"] {
   const { container } = spec;
   if (!hasStarted(task) || !container.mounts.some(isKeptCopy)) return spec;

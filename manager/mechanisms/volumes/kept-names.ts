@@ -1,5 +1,5 @@
-// Names kept anonymous volumes, and finds those that a service left behind. A name tells its path and the image's
-// repository, so it identifies the volume when no service or deployment record does.
+// Names kept anonymous volumes, and finds those that a service left behind. A name encodes the mount's path and the
+// image's repository, so the volume can be recognized after its service and deployment are gone.
 
 import { cleanPath } from "../../../proto/base/path.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";

@@ -1,5 +1,6 @@
 // Detects a task that is on the wrong copy of a volume, because an operator chose another copy, forgot this one, or set
-// policy `wait` before the task could start without its data. So is one that must join a service on another node.
+// policy `wait` before the task could start without its data. A task also counts as misplaced if it must join a service
+// on another node (links/following.ts).
 
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
@@ -29,7 +30,10 @@ export function isMisplaced(tx: ReadTx, service: NormalizedService, task: Normal
   return isWrong && (waitsForVolumes(tx, service) || obstacleFor(tx, service, task) === undefined);
 }
 
-/** Whether the task's writes are lost, because a newer copy is active. A restored state may be wrong about that. */
+/**
+ * Whether the task's writes are lost, because a newer copy is active. A restored state may be wrong about that, so this
+ * is false until the node has reported its volumes again.
+ */
 export function writesToRetiredCopy(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
   if (tx.nodes.get(task.nodeId)?.volumesUnreported === true) return false;
   return usesOf(service, task).some(({ isOwner, name }) => {

@@ -10,10 +10,16 @@ import { awaitsActivation, epochOf } from "../../../proto/model/volume/epoch.ts"
 /** The cluster's state has only one origin. */
 export const STATE_ORIGIN = "state";
 
-/** A task's volume is recorded before its node pulls the image and creates the volume. */
+/**
+ * How long after its record a volume may be created. The record is written when the task is assigned, and the node
+ * first pulls the image.
+ */
 const CREATION_DELAY_MS = 3_600_000;
 
-/** Without a stored origin, any epoch may have brought other data, so it begins a series. */
+/**
+ * A record may have no stored origin. It is then unknown whether its latest epoch replaced the data, so the origin is
+ * dated from that epoch, which begins a new series of backups.
+ */
 export function originOf(copy: NormalizedVolumeCopy): string {
   return copy.origin ?? originText("new", copy, Math.max(copy.meta.createdAtMs, (copy.disk?.epoch ?? 0) * 1_000));
 }
@@ -30,7 +36,7 @@ export function withReportedOrigin(
   { createdAtMs, removed }: VolumeReport,
   now: UnixMs,
 ): NormalizedVolumeCopy {
-  // The original directory may yet be put back.
+  // The directory of a missing copy may yet be put back, so the copy keeps its origin.
   if (after.missing) return after;
   const dated = { ...after, createdAtMs };
   // Data with an epoch was put there by the leader, which has set its origin.
@@ -48,7 +54,7 @@ export function withReportedOrigin(
 export function sameDataSinceMs({ createdAtMs, disk }: NormalizedVolumeCopy): UnixMs {
   // Without an epoch or a creation time, the volume may have been created again after any backup.
   if (disk === undefined || disk.epoch === 0) return createdAtMs ?? Infinity;
-  // A former replica is younger than its data.
+  // A volume with a size may have begun as a replica, so its data can be older than its creation time.
   return disk.capacityBytes > 0 ? 0 : (createdAtMs ?? 0);
 }
 

@@ -1,5 +1,6 @@
-// The policy `wait` for replicas that share a volume name, and so have a copy on each node. They go to the copies with
-// data first. Once one replica has a node, the others never wait. Read-only.
+// Applies the volume policy `wait` to a service whose replicas share a volume name, and so have a copy on each node.
+// Replicas go to the nodes whose copies have data first. Only the first replica waits for such a node: once one has a
+// node, the others may start anywhere. Read-only.
 
 import { Mount_Type, Placement_Strategy, VolumePolicy } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
@@ -60,21 +61,24 @@ export function awaitedData(tx: ReadTx, service: NormalizedService, task: Volume
   const tasks = tx.tasks.byService(service.id);
   if (tasks.some((other) => other.slot !== task.slot && isPlaced(tx, other))) return [];
   const started = tasks.filter(hasStarted);
-  // For a single slot, a stale copy is only its former home.
+  // Tasks on several copies show that the replicas have spread. But if only one slot ever ran, a stale copy is just its
+  // former home, and shows nothing.
   const hadSeveral = started.some(({ slot }) => slot !== started[0]?.slot);
   const hasSpread = started.some(({ nodeId }) => {
     const copy = tx.volumes.get(copyId({ name, nodeId }));
     return copy !== undefined && (copy.stale ? hadSeveral : !isDesignated(copy));
   });
   if (hasSpread || !isDesignated(first)) {
-    // One of several copies may be a cache. But if all tasks ran on one node, that has everything the service wrote.
+    // Replicas that ran on several nodes may use their copies only as caches, so by default none waits. But if all
+    // tasks ran on one node, its copy has everything that the service wrote, and is waited for.
     const hasEverything = filled.some((copy) => started.every(({ nodeId }) => nodeId === copy.nodeId));
     const isPerNode = mountsNamed(service, task, name).some(({ volumePerNode }) => volumePerNode === true);
     const waits =
       service.spec.onVolumeUnavailable === VolumePolicy.WAIT || (started.length > 0 && hasEverything && !isPerNode);
     return waits ? [withCopiesInUse(tx, service, { name, copies: filled, isAmbiguous: false })] : [];
   }
-  // Scaling down and redeploying remove the tasks that would show which copies the replicas made.
+  // Scaling down and redeploying delete the tasks that would show which copies the replicas made. So any copy that is
+  // newer than the service's home counts as one of theirs.
   const sinceMs = first.homeOf.includes(service.spec.name) ? first.meta.createdAtMs : -Infinity;
   const copies = filled.filter((copy) => isDesignated(copy) || (isHome(first) && copy.meta.createdAtMs > sinceMs));
   return [{ name, copies, isAmbiguous: false }];

@@ -20,7 +20,10 @@ export interface PrivateCopy {
   readonly target: string;
 }
 
-/** Those of the tasks that still run on such a node. A job's are lost at the end of each run anyway. */
+/**
+ * The private copies of the tasks that run on a node of 0.4.0. Jobs are left out, because they lose their copies at the
+ * end of each run anyway.
+ */
 export function privateCopiesOf(view: ReadTx, tasks: readonly NormalizedTask[]): readonly PrivateCopy[] {
   return tasks.flatMap((task) => {
     const mounts = task.spec.container.mounts.filter(isPrivateCopy);
@@ -31,7 +34,10 @@ export function privateCopiesOf(view: ReadTx, tasks: readonly NormalizedTask[]):
   });
 }
 
-/** Whether the task stays on a node that no longer suits it, until that is upgraded. Drains are checked when they begin. */
+/**
+ * Whether the task stays on a node that no longer suits it, until that node is upgraded and can keep its private copy.
+ * A drain does not hold it, because the copies are checked when the drain is requested.
+ */
 export function staysForCopy(view: ReadTx, task: NormalizedTask): boolean {
   const node = view.nodes.get(task.nodeId);
   if (node === undefined || isDown(node) || isDrained(node) || hasLostEncryption(view, task, node)) return false;

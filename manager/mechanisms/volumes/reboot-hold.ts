@@ -20,7 +20,10 @@ export function awaitsReboot(tx: ReadTx, { id, spec }: NormalizedService): boole
   return tx.volumes.byNode(node.id).some(({ name, shared, stale }) => !shared && !stale && usersOf(name).length > 0);
 }
 
-/** No policy holds a replica that has its own copy on each node, so it gets no successor until its node is back. */
+/**
+ * Whether the task gets no successor until its rebooting node is back. This is for replicas that have a copy on each
+ * node, whose successors no volume policy would keep from starting elsewhere without the data.
+ */
 export function staysForReboot(tx: ReadTx, task: NormalizedTask, service: NormalizedService): boolean {
   if (task.nodeId !== rebootingNodeId(tx) || task.slot === 0) return false;
   return writtenBy(task).length > 0 && usesOf(service, task).length === 0 && awaitsReboot(tx, service);

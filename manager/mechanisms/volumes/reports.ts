@@ -131,7 +131,8 @@ function present(copy: NormalizedVolumeCopy, report: VolumeReport): NormalizedVo
   // A missing home keeps its lineage, which identifies its replicas.
   if (missing) return { ...copy, missing, reported: true, shared };
   const isReplicated = (disk?.replicatedAtMs ?? 0) > 0;
-  // Otherwise a directory that was put back by hand would wait for a staged copy that is long gone.
+  // The disk had reached the activation's epoch and is now behind it, so an older directory was put back by hand. The
+  // activation is dropped, or it would wait for a staged copy that is long gone.
   const isUndone = !awaitsActivation(copy) && awaitsActivation({ ...copy, disk });
   const activation = isUndone ? undefined : copy.activation;
   return {
@@ -150,11 +151,15 @@ function present(copy: NormalizedVolumeCopy, report: VolumeReport): NormalizedVo
   };
 }
 
-/** A volume on one of the node's own devices has a home, although its data is outside the directory of volumes. */
+/**
+ * Returns the record of a volume whose data is outside the node's directory of volumes. It is shared storage and has no
+ * home, unless the data is on one of the node's own devices.
+ */
 function external(copy: NormalizedVolumeCopy, hostStorage: HostStorage | undefined): NormalizedVolumeCopy {
   const found = { ...copy, missing: false, reported: true };
   if (hostStorage !== HostStorage.LOCAL) return { ...found, homeOf: [], stale: false, shared: true, hostStorage };
-  // The file server is not mounted, and its mount point must not pass for the data.
+  // The volume was on a file server and now looks local, so the server is not mounted. The bare mount point must not be
+  // taken for the data.
   if (copy.hostStorage === HostStorage.FILE_SERVER) return { ...found, missing: true };
   return { ...found, shared: false, hostStorage };
 }

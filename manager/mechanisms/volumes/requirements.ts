@@ -98,7 +98,9 @@ function requirementWithoutHome(
   const all = known.filter((copy) => !isKeptApart(tx, service, copy)).sort((a, b) => (a.id < b.id ? -1 : 1));
   const allowed = all.filter(({ nodeId }) => mayRunOn(tx, service, nodeId));
   if (allowed.some(isHome)) return [amongHomes(tx, use, allowed.filter(isHome))];
-  // Constraints may keep services apart, each on its own copy. Data left by a removed service belongs to this one.
+  // All homes are on nodes that this service may not use. If another service can still run on its home, the constraints
+  // are taken to keep the two apart, each on its own copy. Otherwise, as after that service was removed, the data
+  // belongs to this one.
   const homes = all.filter(isHome);
   const isApart = homes.some(({ homeOf, nodeId }) =>
     homeOf.flatMap((name) => liveServiceNamed(tx, name) ?? []).some((other) => mayRunOn(tx, other, nodeId)),
@@ -177,7 +179,10 @@ export function satisfies(requirements: readonly Requirement[], nodeId: string):
   return requirements.every(({ copies }) => copies.some((copy) => copy.nodeId === nodeId && !copy.missing));
 }
 
-/** Replicas that ran before their mount became single-copy may be on other nodes than the volume's data. */
+/**
+ * Whether the task is on another node than the data of a single-copy volume. That can happen to replicas that started
+ * before their mount became single-copy.
+ */
 export function missesSingleCopy(
   tx: ReadTx,
   { service, task }: { readonly service: NormalizedService; readonly task: VolumeTask & { readonly nodeId: string } },

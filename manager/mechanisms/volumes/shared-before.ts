@@ -1,5 +1,5 @@
-// Recognizes two services that have already shared their data, so that stopping one does not make it a new writer.
-// Read-only.
+// Finds out whether two services have written to the same data side by side before. If so, one that was stopped and
+// starts again is not treated as a new second writer. Read-only.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import type { Deployment, DeploymentStep } from "../../../proto/gen/stacks.ts";
@@ -39,8 +39,8 @@ export function earlierOverlaps(
 }
 
 /**
- * Returns a function that gives `DeploymentStep.sharedWith` for a service of the stack that is being removed. Revisions go
- * with their service, so nothing else would remain once the other stack is removed too.
+ * Returns a function that gives `DeploymentStep.sharedWith` for a service of the stack that is being removed. Revisions
+ * are deleted with their service, so once both stacks are removed, only this field shows that they shared data.
  */
 export function sharersOutside(
   view: ReadTx,
@@ -54,7 +54,8 @@ export function sharersOutside(
   return (spec) => {
     const ours = writesOf(spec);
     const live = overlapsOf(view, { ours, theirs }).map((each) => sharer(each.theirs.spec.name, each.theirs));
-    // The other stack's record is deleted soon after that stack returns, which may be long before this one does.
+    // A stack that was removed earlier has recorded the sharing too. That record is deleted soon after its stack is
+    // deployed again, which may be long before this one is, so it is copied here.
     const down = ours.flatMap((write) =>
       removed
         .filter(({ sharedWith }) => sharedWith.includes(sharer(write.spec.name, write)))

@@ -55,7 +55,10 @@ function isUndeclaredShared(mount: Mount): boolean {
   return storageKindOf(mount) === "shared" && !mount.readOnly && !isPerSlot(mount) && !isShareable(mount);
 }
 
-/** Replicas that had a copy on each node must be replaced to use a single one, which the declaration alone does not do. */
+/**
+ * Forces an update if `spec` declares a mount single-copy of which the replicas had a copy on each node. The
+ * declaration alone replaces no task, so they would stay on their separate copies.
+ */
 export function withGatheredReplicas(service: NormalizedService, spec: NormalizedServiceSpec): NormalizedServiceSpec {
   if (isSingleReplica(spec) || isPinnedByName(service.spec)) return spec;
   const gathers = spreadsOf(service).some(({ mount }) => isSingleCopy(spec, mount));

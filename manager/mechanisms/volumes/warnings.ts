@@ -32,7 +32,7 @@ import { type VolumeTask, nextTaskOf } from "./uses.ts";
 /** Maximum slots checked per service. */
 const SLOTS_MAX = 20;
 
-/** Accepts a stored or a proposed spec. */
+/** Returns the warnings about the volumes of a service. `spec` may be stored or only proposed. */
 export function homeWarnings(view: ReadTx, spec: NormalizedServiceSpec): readonly WarningText[] {
   if (spec.task.container.mounts.length === 0) return [];
   const stored = liveServiceNamed(view, spec.name);

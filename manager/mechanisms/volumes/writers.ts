@@ -54,7 +54,7 @@ export function earlierWriters(tx: ReadTx, service: NormalizedService, task: Nor
     if (isGlobal(service.spec) && other.nodeId !== task.nodeId) return [];
     const lostMount = isUnconfirmed(tx, other) ? sharedMountOf(tx, other, service) : undefined;
     if (lostMount !== undefined) return [{ task: other, node, lostMount }];
-    // A job is meant to work beside other tasks, so only a lost one holds it back.
+    // A job is meant to work beside other tasks, so only a lost writer or a rival of a one-off run holds it back.
     if (isJob(service.spec) && !rivals.includes(other)) return [];
     if (!isDown(node)) return [{ task: other, node }];
     const isReplaced = other.id === task.replaces && wantsToRun(other.desiredState);

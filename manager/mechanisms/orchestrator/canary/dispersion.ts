@@ -11,7 +11,10 @@ export interface Scatter {
 }
 
 const NONE: Scatter = { badSquares: 0, products: 0, totalSquares: 0 };
-/** An outage of something that both versions need looks like one huge burst, and must not excuse everything. */
+/**
+ * An outage of something that both versions need looks like one huge burst. Without a limit, it would discount all
+ * evidence against the canary.
+ */
 const DISPERSION_MAX = 20;
 
 export function withInterval({ bad, total }: Rate, scatter: Scatter = NONE): Scatter {

@@ -34,11 +34,14 @@ export type Judgement =
 export const REQUESTS_MIN = 100;
 
 /**
- * Thresholds for `evidenceOf`. The judge looks every second, and each look is a chance to be wrong, so an early
- * rollback needs far more evidence than the single look at the end.
+ * Thresholds for `evidenceOf`. The canary is judged every second, and each check is a chance to be wrong, so an early
+ * rollback needs far more evidence than the single check at the end.
  */
 const EVIDENCE = { early: 14, final: 6, doubt: 3 } as const;
-/** One reset fails several requests at once, which looks like more evidence than it is. */
+/**
+ * An early rollback needs this many bad requests. One connection reset fails several at once, which looks like more
+ * evidence than it is.
+ */
 const EARLY_BAD_MIN = 10;
 /** A version can be slow for a while after it starts, so latency alone rolls back only after this part of the duration. */
 const EARLY_LATENCY_FROM = 0.5;
@@ -97,7 +100,7 @@ function finalJudgement(
 /** Bursts of errors in both versions make a rollback need more evidence. A pause needs no more. */
 function discounted(errors: Finding, { baseline, canary }: Observation): Finding {
   const burstOf = (traffic: Traffic): number => dispersionOf(errorRate(traffic), traffic.scatter);
-  // The canary has few bursts, and each may be split between two looks.
+  // The canary's own dispersion is doubled, because it has few bursts, and each may be split between two checks.
   return { ...errors, evidence: errors.evidence / Math.min(burstOf(baseline), 2 * burstOf(canary)) };
 }
 
@@ -125,7 +128,7 @@ function rejectionFinding({ baseline, canary }: Observation, margin: number): Fi
   };
 }
 
-/** A router reads the two counts at slightly different times. */
+/** A router reads the two counts at slightly different times, so the 4xx responses can outnumber the total. */
 function rejectionRate({ rejected: { bad, total } = NO_RATE }: Traffic): Rate {
   return { bad, total: Math.max(total, bad) };
 }

@@ -69,7 +69,10 @@ function fitsService(tx: ReadTx, task: NormalizedTask, service: NormalizedServic
   return !isOutdated(tx, { ...task, specVersion: -1, spec: { ...task.spec, forceUpdate } }, service);
 }
 
-/** The lost manager had already replaced an older task, though its node may not know that. */
+/**
+ * Whether the slot's other task gives way to the kept one. A task of an older generation does even if it still runs:
+ * the lost leader had already replaced it, though its node may not know that.
+ */
 function yieldsTo(other: NormalizedTask, kept: NormalizedTask): boolean {
   return !wasAssigned(other) || isTerminal(other.status.state) || other.generation < kept.generation;
 }

@@ -39,7 +39,8 @@ export function versionForNewSlot(tx: ReadTx, service: NormalizedService): TaskV
     );
   // A paused update that has reached every slot holds nothing back.
   if (peer !== undefined || status?.canary === 0) return peer;
-  // A dynamically assigned ingress port was released with the version's last task.
+  // No task of the earlier version is left. Its dynamically assigned ingress ports were released with the last one, so
+  // they are left out.
   const ports = earlier.endpoint.ports.filter((port) => !isIngressPort(port) || port.publishedPort !== 0);
   if (sameButPlacement(spec, service.spec.task) && sameRouteTargets(earlier, service.spec)) return undefined;
   return { spec, specVersion: 0, ports, routeTargets: routeTargetsOf(earlier) };

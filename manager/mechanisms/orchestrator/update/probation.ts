@@ -57,8 +57,9 @@ export function probationOf(
 }
 
 /**
- * Successors can exceed the limit, because drains create them too, and blocked ones can start at any time. Returns
- * undefined if the outgoing task may stop, or else when to check again, which is null if only an event can end the wait.
+ * Keeps the outgoing task running if stopping it would exceed the probation's limit. There can be more successors than
+ * that, because drains create them too, and blocked ones can start at any time. Returns undefined if the task may stop,
+ * or else when to check again, which is null if only an event can end the wait.
  */
 export function sparedUntil(
   tx: WriteTx,

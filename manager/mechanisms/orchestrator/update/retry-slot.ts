@@ -1,5 +1,6 @@
-// An update leaves a late slot to its waiting successor. If a volume move withdraws that task, the update must forget
-// the slot, or the old version would stay for ever.
+// When a slot misses the progress deadline, an update records it and moves on, and the waiting successor takes over
+// when it can. If a volume move withdraws that successor, the update must forget the slot, or the old version would
+// stay for ever.
 
 import type { NormalizedService } from "../../../../proto/model/objects.ts";
 import { slotLabel } from "../../../../proto/model/task/name.ts";

@@ -184,7 +184,8 @@ export class UpdatePass implements Pass {
     if (!view.returning.every(({ current }) => stopTask(tx, current, run.limit))) return false;
     if (!this.#replace(tx, { service, view }, run)) return false;
     const next = nextStatus(service, view, run.now);
-    // Removing them causes another step, which completes the update.
+    // The update is not stored as completed until the canary's extra slots are gone. Removing them causes another step,
+    // which completes it.
     const spare = isCompleted(next.updateStatus) ? spareSlots(tx, service, view.slots) : [];
     if (spare.length > 0) return spare.flatMap(({ tasks }) => tasks).every((task) => removeTask(tx, task, run.limit));
     if (!put(tx, next, run.limit)) return false;

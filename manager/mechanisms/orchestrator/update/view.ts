@@ -128,7 +128,8 @@ export function updateViewOf(
   // A traffic canary takes the highest slots and never the lowest, so that scaling down leaves a baseline.
   if (pendingCanary(service.updateStatus) !== undefined)
     view.outdated = view.outdated.filter((slot) => slot !== slots[0]).reverse();
-  // Scaling down keeps the lowest slots of such a service, so those are spared. A manual canary takes the lowest.
+  // Scaling down keeps the lowest slots of a service with per-slot volumes, so those are updated last. A manual canary
+  // still takes the lowest.
   else if (canary === 0 && exclusiveMounts(service.spec).some(isPerSlot)) view.outdated.reverse();
   view.outdated = view.outdated
     .map((slot) => ({ slot, priority: updatePriority(tx, slot, service) }))
@@ -154,7 +155,8 @@ function isDueAgain({ current, tasks }: Slot, { updateStatus: status }: Normaliz
 
 /**
  * Slots that are not serving are replaced first, and those on the last working version last. A canary goes to a slot
- * that can run it, preferably the latest canary's, which a rotated secret would otherwise spread.
+ * that can run it, preferably that of the previous canary. Otherwise each further change, such as a rotated secret,
+ * would put an unproven version in one more slot.
  */
 function updatePriority(tx: ReadTx, { current }: Slot, service: NormalizedService): number {
   const turn = isServing(current) ? 1 : 0;

@@ -66,7 +66,7 @@ export class BackupPass implements Pass {
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
     if (!this.#isDirty && now < (this.#nextAtMs ?? Infinity)) return this.#nextAtMs;
-    // Syncing reads every service, which a cluster without backups must not pay for at each change of one.
+    // Syncing reads every service, so a change of mounts causes it only in a cluster that uses backups.
     this.#haveSchedulesChanged ||=
       this.#haveMountsChanged && tx.backupDestinations.count() + tx.backupStates.count() > 0;
     this.#haveMountsChanged = false;
@@ -160,7 +160,7 @@ function whenIdle({ now, tx }: Run, state: NormalizedBackupState): UnixMs | null
   if (now < attemptAtMs) return attemptAtMs;
   // Until the restored state is applied, it may be wrong about where the data is.
   if (restoreHoldOf(tx) !== undefined || pausesBackups(tx, state.volume)) return null;
-  // The state then records the volumes' homes and backups as of the same run.
+  // A backup of the cluster's state waits for running backups of volumes, so that it records their results.
   const isEarly = state.volume === "" && now < attemptAtMs + STATE_WAIT_MS;
   if (isEarly && tx.backupStates.all().some((other) => other.volume !== "" && isRunning(other)))
     return attemptAtMs + STATE_WAIT_MS;

@@ -39,7 +39,7 @@ function earlierOf(view: ReadTx, schedule: BackupSchedule, service: Owner | unde
   const serviceId = liveServiceNamed(view, serviceName)?.id ?? "";
   // Every slot's volume had the same settings.
   const name = mountSourceForSlot(Mount.create({ source: volume }), { serviceId, serviceLabels, serviceName, slot: 1 });
-  // The pass may not have seen the end yet.
+  // The backup pass may not have moved the schedule to `endedSchedules` yet, so both lists are searched.
   return view.backupStates
     .byVolume(name)
     .flatMap(({ endedSchedules, schedules }) => schedulesIn({ schedules: [...schedules, ...endedSchedules] }))

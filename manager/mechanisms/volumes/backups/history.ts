@@ -26,7 +26,10 @@ export function restoredCopies(tx: ReadTx): readonly NormalizedVolumeCopy[] {
   });
 }
 
-/** Follows the volume to other data, and notes the series that it leaves unless a restore is the cause. */
+/**
+ * Updates the state's origin when the volume has got other data. Unless a restore is the cause, the last backup of the
+ * previous data is recorded in `earlier`.
+ */
 export function withCurrentOrigin(tx: ReadTx, state: NormalizedBackupState): NormalizedBackupState {
   const { earlier, snapshotId, succeededAtMs, volume } = state;
   if (volume === "") return state.origin === STATE_ORIGIN ? state : { ...state, origin: STATE_ORIGIN };

@@ -39,7 +39,8 @@ export function preCommandOf(tx: ReadTx, state: BackupState, copy: NormalizedVol
       .some((each) => wantsToRun(each.desiredState) && mountedBy(each).includes(copy.name));
     return isWanted ? cannot(`its task is not running; see "tsswarm why ${service.spec.name}"`) : {};
   }
-  // An earlier version may have privileges that the deployer who wrote the command lacks.
+  // An outdated task may have privileges that the deployer who wrote the command lacks, so the command must not run in
+  // it.
   if (run.stack !== "" && isOutdated(tx, task, service))
     return cannot(`task ${taskName(task)} is outdated; finish the service's update, or roll it back`);
   return { command: { taskId: task.id, args: wanted.args, timeoutMs: wanted.timeoutMs || DEFAULT_TIMEOUT_MS } };

@@ -61,12 +61,12 @@ export function whyNotInstalling(tx: ReadTx, restore: NormalizedVolumeRestore): 
   return whyHeldBack(tx, restore) ?? (task && `task ${taskName(task)} has yet to stop`);
 }
 
-/** What it would wait for even if its tasks had stopped. */
+/** What the restore would wait for even if its tasks had stopped. */
 export function whyHeldBack(tx: ReadTx, restore: NormalizedVolumeRestore): string | undefined {
   const { volume } = restore;
   if (!isReserved(tx, restore)) return `a node has yet to confirm that no container uses volume ${volume}`;
   if (isBeingBackedUp(tx, restore)) return `volume ${volume} is being backed up`;
-  // Its tasks are in the way once it has become the home.
+  // The homes are about to move to that copy. Only then does `tasksInTheWay` find the tasks that use it.
   if (followHighestEpoch(tx, volume).length > 0) return `a node has just reported a newer copy of volume ${volume}`;
   return whyWritersUnknown(tx);
 }

@@ -61,7 +61,8 @@ export function install(tx: WriteTx, installation: Installation): RestoreStep {
     return { error: "" };
   }
   if (error !== "" && work.stagedId !== WITHDRAWN) {
-    // Even a failed attempt may have installed the copy.
+    // The restore is being given up, but even a failed attempt may have installed the copy. To find out, the node gets
+    // an activation that succeeds only if it did (epochs/withdraw.ts).
     tx.volumeJobs.remove(job.id);
     assign(tx, installation, { ...work, stagedId: WITHDRAWN });
     return now;

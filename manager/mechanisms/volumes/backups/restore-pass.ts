@@ -73,14 +73,20 @@ export class VolumeRestorePass implements Pass {
   }
 }
 
-/** Beside an older manager the homes move first. The restore's record may have expired, but nothing else overwrites. */
+/**
+ * Whether the copy's pending activation belongs to a restore that has failed. A leader of 0.4.0 can leave one, because
+ * it may move the homes before the node has installed the copy. The restore's record may have expired since. The
+ * activation is then recognized by `overwrite`, which only restores set, or by being withdrawn already.
+ */
 function isOfFailedRestore(tx: ReadTx, { activation }: NormalizedVolumeCopy): boolean {
   if (activation === undefined || restoreHoldOf(tx) !== undefined) return false;
   const restore = tx.volumeRestores.get(activation.stagedId);
   return restore === undefined ? activation.overwrite || activation.stagedId === WITHDRAWN : restore.error !== "";
 }
 
-/** The most that one step writes. The nodes stand in for their reserve jobs. */
+/**
+ * The most that one step writes, for `tx.fits`. Each unreserved node is a placeholder for the reserve job that it gets.
+ */
 function writesOf(tx: WriteTx, restore: NormalizedVolumeRestore, now: UnixMs): readonly { readonly id: string }[] {
   const { id, nodeId, services, volume } = restore;
   if (!isRestoring(restore)) return [restore];
@@ -106,7 +112,8 @@ function advance(tx: WriteTx, installation: Installation): UnixMs {
   }
   if (now < restore.phaseAtMs + ENDED_MS) return restore.phaseAtMs + ENDED_MS;
   if (groupOf(tx, restore).some((each) => isLeftBehind(tx, each))) return Infinity;
-  // A command that restores many volumes reads the results one after another.
+  // A command that restores many volumes reads the results one after another, so a result is stored until all earlier
+  // restores have ended and expired too.
   const earlierOnes = tx.volumeRestores.all().filter(({ meta }) => meta.createdAtMs <= restore.meta.createdAtMs);
   if (earlierOnes.some(isRestoring)) return Infinity;
   const expiresAtMs = Math.max(...earlierOnes.map(({ phaseAtMs }) => phaseAtMs)) + ENDED_MS;

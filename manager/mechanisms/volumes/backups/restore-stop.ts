@@ -14,7 +14,10 @@ import { whyHeldBack } from "./restore-download.ts";
 import { unreservedNodes } from "./restore-reservations.ts";
 import { groupOf, tasksInTheWay } from "./restores.ts";
 
-/** Nothing is stopped for a restore that a standalone container is about to fail, or that waits for a backup or report. */
+/**
+ * The tasks that restores with `--stop` need stopped now. To avoid a needless outage, none is stopped until the nodes
+ * have confirmed that no standalone container uses the volume, or while the restore waits for a backup or a report.
+ */
 export function tasksToStop(tx: WriteTx): readonly NormalizedTask[] {
   const isClear = (restore: NormalizedVolumeRestore): boolean =>
     restore.error === "" &&
@@ -27,7 +30,10 @@ export function tasksToStop(tx: WriteTx): readonly NormalizedTask[] {
     .flatMap((restore) => tasksInTheWay(tx, restore));
 }
 
-/** Unlike a backup, a seed usually replaces data that works, so the tasks run until it is ready. */
+/**
+ * Whether the restore is still staging project files. Unlike a backup, those usually replace data that works, so the
+ * tasks keep running until the files are ready.
+ */
 function isStagingSeed(tx: WriteTx, { id }: NormalizedVolumeRestore): boolean {
   return tx.volumeJobs.byOwner(id).some((job) => seedOf(job) !== undefined && !hasSucceeded(job));
 }

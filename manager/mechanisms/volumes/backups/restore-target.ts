@@ -81,7 +81,8 @@ export function placeRestore(tx: ReadTx, request: RestoreRequest): RestorePlacem
   const only = request.node === undefined ? (current.length > 0 ? current : beside) : [request.node.id];
   const book = bookAfterRestores(tx, rule.users);
   const loads = [...book.all()].filter(({ node }) => (only.length > 0 ? only.includes(node.id) : !isLost(tx, node.id)));
-  // A volume's own backup brings nothing new to the node that has the volume.
+  // Restoring a volume's own backup on the node that has the volume puts no data in a new place, so the placement rule
+  // is not checked there.
   const exempt = (request.source ?? name) === name ? current : [];
   const reasons = loads.map(
     (load) =>

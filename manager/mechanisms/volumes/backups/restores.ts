@@ -97,7 +97,10 @@ export function whyNotReplaceable(
     : `volume ${volume} is on ${host}, which is down and may have newer data than the backup: bring ${host} back, remove it with "tsswarm node rm ${host}" if it is lost, or add --overwrite`;
 }
 
-/** Nothing can be stopped on a node that is down. With --overwrite, its containers lose their copy as in a failover. */
+/**
+ * The nodes whose copies the restore replaces, except lost ones, where nothing can be stopped. With --overwrite, the
+ * containers there lose their copy as in a failover.
+ */
 export function affectedNodes(tx: ReadTx, restore: Replacement): readonly NormalizedNode[] {
   const ids = new Set([restore, ...replacedCopies(tx, restore)].map(({ nodeId }) => nodeId));
   return [...ids].filter((id) => !isLost(tx, id)).flatMap((id) => tx.nodes.get(id) ?? []);

@@ -43,7 +43,8 @@ export function expiredBackups(backups: readonly StoredBackup[], scope: Retentio
     .filter((each) => each.volume === state.volume && each.createdAtMs < nowMs + HOUR_MS)
     .filter((each) => parseSeriesTag(each.series).owner === ownerOf(repository) && isOfOrigin(state.origin, each));
   const series = own.filter(({ stack }) => stack === own[0]?.stack);
-  // Counting the good backups again by themselves means that no empty or damaged one displaces them.
+  // The rules are applied both to all backups and to the good ones alone, and what either keeps is kept. So an empty or
+  // damaged backup never displaces a good one.
   const good = series.filter(({ entries, isDamaged }) => entries > 0 && isDamaged !== true);
   const schedules = schedulesIn(state);
   const kept = new Set(

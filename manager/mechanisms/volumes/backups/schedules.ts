@@ -48,8 +48,9 @@ export function isServiceSchedule(id: string): boolean {
 }
 
 /**
- * Other times make another schedule, because "last 8" of a weekly one must not count hourly backups. The prefix keeps a
- * deployer from finding a name with the hash of an admin's schedule.
+ * The ID depends on the schedule's times, because "last 8" of a weekly schedule must not count the backups of an hourly
+ * one. The hash is short, so a deployer could find a service name that collides with an admin's schedule. The prefix
+ * keeps the two kinds apart.
  */
 function owned(schedule: BackupSchedule, owner: Pick<OwnedSchedule, "service" | "stack">): OwnedSchedule {
   const id = (owner.service === "" ? "a" : "s") + shortHash(`${owner.service} ${timesKey(schedule)}`);

@@ -10,7 +10,7 @@ import { sourceOf } from "./source.ts";
 import { ownersOf } from "./users.ts";
 
 const WAIT_MS_MAX = 30 * 60_000;
-/** Observing tasks instead would run the backup pass at every change of one. */
+/** The task is polled, because observing tasks would run the backup pass at every change of any task. */
 const POLL_MS = 5_000;
 
 /** Returns when to check again, or undefined if the backup should start. `state` is as if it had started. */
@@ -28,7 +28,8 @@ export function postponedUntilMs(tx: ReadTx, state: BackupState, now: UnixMs): U
 
 function needsTask(tx: ReadTx, state: BackupState): boolean {
   const source = sourceOf(tx, state);
-  // A home that has vanished keeps its record.
+  // A volume without any record has yet to be created by its task. A home that was lost still has its record, and
+  // waiting would not help it.
   if (source.kind !== "ready") return tx.volumes.byName(state.volume).length === 0;
   const { copy } = source;
   // A home is recorded when its task is assigned, before the node creates the volume.

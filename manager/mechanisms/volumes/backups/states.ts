@@ -38,7 +38,8 @@ export function syncStates(
       .map((destinationName) => newState({ id: newId(), destinationName, volume }));
     for (const state of [...states, ...added]) {
       const own = schedules.filter(({ schedule }) => schedule.destination === state.destinationName);
-      // A schedule that another one replaces, even for another destination, leaves no gap.
+      // A schedule counts as ended only if the volume has fewer than before. One that was replaced, even by a schedule
+      // for another destination, leaves no gap in the backups.
       const hasLost = growth < 0 && countOf(own) < countOf(schedulesIn(state));
       const endedAtMs = hasLost ? now : growth > 0 ? 0 : state.endedAtMs;
       const endedSilently = endedAtMs === 0 ? undefined : state.endedSilently;
@@ -63,7 +64,8 @@ function withSchedules(
 ): NormalizedBackupState {
   // Changing a schedule does not excuse a backup that is already due.
   const owed = state.schedules.find(({ dueAtMs, id }) => dueAtMs <= now && !owned.some((each) => each.id === id));
-  // Any other may have existed with a higher retention, and nobody was asked about lowering it.
+  // Retention counts the earlier backups only of a known schedule. An unknown one may once have had a higher retention,
+  // and no user has confirmed lowering it, so it counts only the backups from now on (`sinceMs`).
   const known = [...state.schedules, ...state.endedSchedules];
   const schedules = owned.map((each) => ({
     ...each,

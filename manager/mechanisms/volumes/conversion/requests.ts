@@ -94,7 +94,10 @@ export function conversionErrorOf(tx: ReadTx, use: SizedUse, now: UnixMs): strin
     : "it made no progress: check that the service's tasks are healthy and that no backup is running";
 }
 
-/** Returns why the task must not start yet. One that would start on a volume that is being copied only has to stop again. */
+/**
+ * Returns why the task must not start yet. A task that started on a volume during its conversion would have to stop
+ * again for the final copy.
+ */
 export function awaitedConversion(tx: ReadTx, service: NormalizedService, task: NormalizedTask): string | undefined {
   const names = mountedBy(task);
   const own = task.specVersion === service.specVersion ? conversionsOf(tx, service) : [];

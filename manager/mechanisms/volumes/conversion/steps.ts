@@ -85,7 +85,7 @@ export class ConversionSteps {
     const work = { $case: "convert", value } as const;
     const next = { id, ownerId: value.stagedId, volume: copy.name, nodeId: copy.nodeId, work };
     if (!tx.fits(limit, [next, ...(job === undefined ? [] : [job])])) return false;
-    // One transaction replaces the job, so that some job always names the staged copy.
+    // A node deletes a staged copy that no job names, so the job is replaced in one transaction.
     if (job !== undefined) tx.volumeJobs.remove(job.id);
     createJob(tx, next);
     return true;
@@ -106,7 +106,10 @@ function maySwap(tx: ReadTx, { copy, service, slot }: SizedUse): boolean {
   return !isBackingUp && conversionsOf(tx, service).every(isCopied) && !convertibleUsesOf(tx, service).some(isAhead);
 }
 
-/** When a job that no service waits for may go. After the swap, it is what keeps the old copy on the node. */
+/**
+ * When a job that no service waits for may be removed. After the swap, the node keeps the old copy for as long as the
+ * job exists, so the job stays until a task has been healthy on the new one.
+ */
 function endOf(tx: ReadTx, { nodeId, volume, work }: ConvertJob): UnixMs {
   const copy = tx.volumes.get(copyId({ name: volume, nodeId }));
   if (!work.value.final || copy === undefined || copy.stale || isPlain(copy) || tx.nodes.get(nodeId) === undefined)

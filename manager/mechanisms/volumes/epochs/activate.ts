@@ -108,7 +108,10 @@ function plan(
   return { activation, copies: [...retired, ...home] };
 }
 
-/** Copies of the lineage that are not current need no mark: their disks show that they are behind. */
+/**
+ * Whether the copy is a home or is about to become one. The other copies of a lineage need no `retirement`, because the
+ * epochs on their disks already show that they are behind.
+ */
 function isCurrent({ activation, homeOf }: NormalizedVolumeCopy): boolean {
   return homeOf.length > 0 || activation !== undefined;
 }

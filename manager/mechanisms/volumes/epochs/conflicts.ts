@@ -17,7 +17,10 @@ import { homedMounts } from "../uses.ts";
 
 const NAMED_MAX = 3;
 
-/** Says why no home can be trusted yet. Only the restore's hold waits for nodes that are down. */
+/**
+ * Says why no home can be trusted yet. After a restore of the cluster's state, the nodes must first report their
+ * volumes. Nodes that are down are ignored here, because the restore's hold waits for those.
+ */
 export function awaitedReports(tx: ReadTx): string | undefined {
   const awaited = tx.nodes.byVolumeState("unreported").filter((node) => !isDown(node));
   if (awaited.length === 0) return undefined;
@@ -29,7 +32,7 @@ export function whyWritersUnknown(tx: ReadTx): string | undefined {
   return awaitedReports(tx) ?? RestoreGate.of(tx)?.awaitedNodes;
 }
 
-/** Whether the node joined after the epoch was assigned, which another cluster may then have done. */
+/** Whether the node joined after the epoch was assigned. If so, another cluster may have assigned it. */
 export function joinedAfter({ meta }: NormalizedNode, epoch: number): boolean {
   return meta.createdAtMs >= (epoch + 1) * 1_000;
 }

@@ -52,7 +52,8 @@ export class EpochPass implements Pass {
       if (hasEpochs(event.object) || this.#known.has(name)) this.#dirty.add(name);
     } else if (event.kind === "volumeJob" && (isEpochJob(event.object) || isCommandRemoval(event.object)))
       this.#dirty.add(event.object.volume);
-    // A restore waits for the homes to follow, which a changed constraint or label may have made possible.
+    // A volume restore waits until the homes have followed the highest epoch. A changed constraint or label may have
+    // made that possible, so it is checked again.
     else if (event.kind === "volumeJob" && event.object.work?.$case === "restore") this.#dirty.add(event.object.volume);
     else if (event.kind === "node" && (event.action === "remove" || isDown(event.object))) this.#hasLostNode = true;
   }
@@ -98,8 +99,8 @@ export class EpochPass implements Pass {
     const retryAt = current === undefined || work === undefined ? now : retryTimeOf(current, work, now);
     if (retryAt > now && retryAt !== Infinity)
       this.#wakes.set(copy.name, Math.min(retryAt, this.#wakes.get(copy.name) ?? Infinity));
-    // The error stays visible until the next attempt reports. One transaction replaces the job, so that some job
-    // always names the staged copy.
+    // The error stays visible until the next attempt reports. A node deletes a staged copy that no job names, so the
+    // job is replaced in one transaction.
     const status = VolumeJobStatus.create({ error: current?.status.error ?? "" });
     const created = work === undefined || retryAt > now ? [] : [jobFor(copy, { id: this.#newId(), work, status })];
     const removed = jobs.filter((job) => job !== current || created.length > 0);
@@ -141,7 +142,8 @@ function retirementOf(tx: ReadTx, copy: NormalizedVolumeCopy): VolumeRetirement 
     const isEarly = tx.volumes.byName(copy.name).some((o) => awaitsActivation(o) && epochOf(o) >= retirement.epoch);
     return isEarly ? undefined : retirement;
   }
-  // The source of a volume's first move has no lineage, and a restored state may lack the move.
+  // The source of a volume's first move has no lineage that links it to its successor, and a restored state may lack
+  // the move. So a stale, sealed copy without a lineage is compared with the volume's only home.
   const isMoved = copy.stale && diskStateOf(copy) === VolumeDisk_State.SEALED && lineageOf(copy) === "";
   const homes = isMoved ? tx.volumes.byName(copy.name).filter(isHome) : [];
   const active = (homes.length === 1 ? homes : relativesOf(tx, copy)).filter(
@@ -160,7 +162,7 @@ function doesWork({ work }: VolumeJob, { $case, value }: Work): boolean {
 function retryTimeOf({ meta, status }: NormalizedVolumeJob, { value }: Work, now: UnixMs): UnixMs {
   if (status.state < VolumeJobStatus_State.SUCCEEDED) return Infinity;
   const endedAtMs = Math.max(status.changedAtMs, meta.createdAtMs);
-  // An earlier leader's clock was ahead.
+  // An end this far in the future was written by a leader whose clock was ahead, and is not waited for.
   if (endedAtMs > now + RETRY_MAX_MS) return now;
   if (status.state === VolumeJobStatus_State.SUCCEEDED) return endedAtMs + RETRY_MAX_MS;
   return endedAtMs + Math.min(RETRY_MAX_MS, Math.max(RETRY_FIRST_MS, (endedAtMs - value.epoch * 1_000) / 2));

@@ -24,7 +24,8 @@ export function followHighestEpoch(tx: ReadTx, name: string): readonly Normalize
   for (const winner of candidates.toSorted((a, b) => epochOf(b) - epochOf(a))) {
     if (whyBlocked(tx, winner) !== undefined) continue;
     const losers = copies.filter((home) => isHome(home) && home.id !== winner.id && yieldsTo(tx, { home, winner }));
-    // It stays unexpected while it is no home, because an older home may have yet to report its lineage.
+    // The winner is marked as expected only once it is a home. An older home may have yet to report its lineage, and
+    // one of another lineage yields only to an unexpected epoch.
     if (losers.length === 0 && !(isHome(winner) && isUnexpected(winner))) continue;
     const services = losers.flatMap(({ homeOf }) => homeOf);
     return withHome(tx, { ...asExpected(winner), hasData: true }, services).map((copy) =>
@@ -66,6 +67,7 @@ function isActive(copy: NormalizedVolumeCopy): boolean {
   return epochOf(copy) > 0 && !copy.missing && diskStateOf(copy) === VolumeDisk_State.ACTIVE;
 }
 
+/** Whether the disk has a higher epoch than this state has assigned to the copy. */
 function isUnexpected({ activation, disk }: NormalizedVolumeCopy): boolean {
   return (disk?.epoch ?? 0) > (activation?.epoch ?? 0);
 }

@@ -21,7 +21,10 @@ export function unconfirmedCopies(tx: ReadTx, node: NormalizedNode): readonly No
     );
 }
 
-/** Never true beside a home whose task outlived the restore, so that a stray volume cannot stop a service. */
+/**
+ * Whether the copy, on a node that has not reported since the restore, may be newer than the home. It is false if a
+ * task of the home's services has run since the restore, so that a stray volume cannot stop a running service.
+ */
 export function mayBeNewest(tx: ReadTx, copy: NormalizedVolumeCopy): boolean {
   const hold = restoreHoldOf(tx);
   const node = tx.nodes.get(copy.nodeId);

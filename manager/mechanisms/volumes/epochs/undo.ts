@@ -24,8 +24,9 @@ export function canUndo(tx: ReadTx, copies: readonly NormalizedVolumeCopy[]): bo
 }
 
 /**
- * A restored state does not know what happened after its backup. A volume restore has chosen its node and its epoch by
- * the new home, and the old one must not outrank it.
+ * Whether nothing may be undone for now. A held restore of the cluster's state does not know what happened after its
+ * backup. A volume restore in progress has chosen its node and epoch from the new home, and a reactivated old home
+ * would outrank it.
  */
 export function isUndoSuspended(tx: ReadTx, copies: readonly NormalizedVolumeCopy[]): boolean {
   return (

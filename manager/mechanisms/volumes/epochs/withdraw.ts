@@ -1,4 +1,5 @@
-// Takes back the pending activation of a staged copy. Only the node knows whether that is too late, so it is asked.
+// Takes back the pending activation of a staged copy. Only the node knows whether it has already installed the copy. So
+// it gets an activation that succeeds only in that case, and the homes move back if that fails.
 
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";

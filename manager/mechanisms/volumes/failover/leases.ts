@@ -37,7 +37,8 @@ export function armLease(tx: WriteTx, nodeId: string, { leaseId, volume: name }:
 
 export function disarmLease(tx: WriteTx, nodeId: string, request: VolumeLeaseRequest): DisarmVolumeLeaseResponse {
   const { leaseId, planned, standbyNodeId, volume: name } = request;
-  // A restored state may lack a failover, which the epochs of the two copies then reveal.
+  // A restored state may lack a failover that happened after its backup. The epochs of the two copies reveal that, so
+  // both nodes must report them first, unless they are down.
   for (const node of [nodeId, standbyNodeId].flatMap((id) => tx.nodes.get(id) ?? []))
     if (node.volumesUnreported && !isDown(node))
       throw unavailable(`the restored cluster is waiting for a volume report from ${nodeName(node)}`);

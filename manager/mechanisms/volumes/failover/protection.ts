@@ -39,7 +39,8 @@ export function planProtection(tx: ReadTx, home: NormalizedVolumeCopy, times: Ti
   const choice = standbyFor(tx, home);
   const standby = typeof choice === "string" ? undefined : choice;
   const lease = leaseOf(tx, home);
-  // An absent home cannot arm another lease, so this one stays whatever happens to the standby or the option's value.
+  // A home whose node is not ready cannot arm a new lease, so the stored one stays even if the standby or the maximum
+  // loss changes.
   const isAbsent = node !== undefined && node.status.state !== NodeStatus_State.READY && !shuttingDown;
   const maxLossMs = isAbsent && lease?.work?.$case === "lease" ? lease.work.value.maxLossMs : desiredMs;
   const work = { $case: "lease", value: { epoch: epochOf(home), maxLossMs } } as const;

@@ -23,7 +23,8 @@ export function failoverRoomFilter(tx: ReadTx, task: NormalizedTask): Filter | u
     const planned = slots.map((slot) => plannedTask(slot, node.id));
     const fitsBeside = (tasks: readonly NormalizedTask[]): boolean =>
       whyNoRoom(tx, new NodeLoad(node, tasks), planned) === undefined;
-    // The filter serves a whole group, whose first task may already be on the node.
+    // The scheduler uses one filter for a group of tasks, and `task` may already be on the node. Without its ID, it
+    // counts as one more task.
     const placed = {
       ...task,
       id: "",

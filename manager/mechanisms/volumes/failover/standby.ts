@@ -71,6 +71,6 @@ function whyNoFailover(tx: ReadTx, home: NormalizedVolumeCopy, node: NormalizedN
   const linked = linkedHomes(tx, home).find(({ id }) => id !== home.id);
   if (linked !== undefined)
     return `its services must stay with volume ${linked.name}, and only a single volume can fail over automatically: keep their data in one volume`;
-  // Demoting a dead home must not stop its failover.
+  // Managers are counted only while the home is up. If it is a dead manager, demoting it must not stop its failover.
   return whyBlocked(tx, home) ?? (node.status.state === NodeStatus_State.READY ? whyTooFewManagers(tx) : undefined);
 }

@@ -55,7 +55,10 @@ export function onOwnExport(tx: ReadTx, service: NormalizedService, copies: Copi
   return copies.filter((copy) => own?.some(({ fileExport }) => isSameExport(fileExport, copy.fileExport)) ?? true);
 }
 
-/** The record of a removed node says where the data is, until a task has written to that export from another node. */
+/**
+ * Whether the record is the last one that shows which export has the data. Such a record outlives its node, until a
+ * task has written to that export from another node.
+ */
 export function isLastOfExport(tx: ReadTx, copy: NormalizedVolumeCopy): boolean {
   const isSuccessor = (other: NormalizedVolumeCopy): boolean =>
     other.hasData &&

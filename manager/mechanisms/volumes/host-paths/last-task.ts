@@ -1,5 +1,6 @@
-// Until an upgrade is finished, the records of host paths cannot be stored, and only a service's tasks tell where its data
-// is. The last one therefore outlives scaling down and the limits of task history, and gives the path its home afterwards.
+// Until an upgrade is finished, the records of host paths cannot be stored, and only a service's tasks show where its
+// data is. The last one therefore outlives scaling down and the limits of task history, and gives the path its home
+// afterwards.
 
 import type { NormalizedService, NormalizedTask } from "../../../../proto/model/objects.ts";
 import { wantsToRun } from "../../../../proto/model/task/state.ts";
@@ -14,7 +15,7 @@ export function isOnlyRecord(tx: ReadTx, task: NormalizedTask): boolean {
   return pathsRecordedBy(tx, task).length > 0;
 }
 
-/** The host paths whose homes only this task tells. */
+/** The host paths whose homes are known only from this task. */
 export function pathsRecordedBy(tx: ReadTx, task: NormalizedTask): readonly string[] {
   const service = task.spec.container.mounts.length === 0 ? undefined : liveService(tx, task.serviceId);
   if (service === undefined || tx.nodes.get(task.nodeId) === undefined) return [];
@@ -36,7 +37,10 @@ function isOnlyRecordOf(tx: ReadTx, { service, task }: Writer, path: string): bo
   );
 }
 
-/** Whether the task tells the path's home, although it no longer runs. Several replicas' tasks tell none. */
+/**
+ * Whether the path's home can be derived from the task, even if it no longer runs. It cannot if several slots have
+ * written to the path.
+ */
 export function isLastWriter(tx: ReadTx, { service, task }: Writer, path: string): boolean {
   return (
     isOnlyRecordOf(tx, { service, task }, path) && writersOf(tx, service, path).every(({ slot }) => slot === task.slot)

@@ -1,5 +1,6 @@
-// Remembers on which mount each node has the host paths that services use. A disk that is not mounted leaves a directory
-// behind, so only the earlier mount shows that the files are elsewhere. An empty directory alone may be a drained queue.
+// Remembers the mount point under which each node has the host paths that services use. A disk that is not mounted
+// leaves an empty directory behind, but a directory can also be empty for good reasons, such as a drained queue. So
+// only the earlier mount point shows that the files are elsewhere.
 
 import { cached } from "../../../../proto/base/cached.ts";
 import { equalValues } from "../../../../proto/base/equal.ts";

@@ -45,7 +45,8 @@ export function pathChanges(
     const before = copyOn(view, node, path);
     const stored = view.volumes.get(before.id);
     const isUnmounted = unmountedAt(node, path) !== undefined;
-    // The files of any other copy are still on its disk, so its record must stay.
+    // An unmounted disk still has its files. A home or shared copy is marked as missing below, but any other record
+    // would be deleted, so it is left as it is.
     if (isUnmounted && !isHome(before) && !before.shared) return [];
     const after = withFinding(before, isUnmounted ? HostStorage.ABSENT : storage, exports.get(path));
     const copy = isWorthKeeping(view, after, written.has(path)) ? after : undefined;
@@ -72,7 +73,8 @@ function withFinding(
     const notHome = { homeOf: [], needs: [], stale: false, missing: false };
     return { ...copy, ...notHome, hasData, hostStorage: storage, fileExport, shared: true, reported: true };
   }
-  // The file server is not mounted, and its mount point must not pass for the data.
+  // The path was on a file server and no longer is, so the server is not mounted. The bare mount point must not be
+  // taken for the data.
   if (copy.hostStorage === HostStorage.FILE_SERVER) return { ...copy, missing: true };
   if (storage === HostStorage.LOCAL)
     return { ...copy, hostStorage: storage, shared: false, missing: false, reported: true };

@@ -22,7 +22,7 @@ import { nextTaskOf } from "../uses.ts";
 import { narrowed } from "./preferences.ts";
 import { whyCannotJoin } from "./room.ts";
 
-/** Their obstacles say what the other service is waiting for. */
+/** Returns the task's filters. Their obstacles say what the linked service is waiting for. */
 export function followingFilters(tx: ReadTx, task: NormalizedTask): readonly VolumeFilter[] {
   const service = tx.services.get(task.serviceId);
   if (service === undefined || isPlaceholder(task)) return [];
@@ -67,7 +67,11 @@ function holdersOf(tx: ReadTx, service: NormalizedService, task: NormalizedTask)
   return requirementsOf(tx, service, task).length > 0 ? [] : partnersOf(tx, service);
 }
 
-/** A demand that no node meets is ignored, so that it stops only the follower. Empty while a move can be undone. */
+/**
+ * The nodes that suit the followers' data and constraints. A requirement that no node meets is ignored, so that it
+ * stops only the follower. Returns none while a follower's volume awaits activation, because its move can still be
+ * undone.
+ */
 function heldNodes(
   tx: ReadTx,
   service: NormalizedService,

@@ -1,4 +1,4 @@
-// Ranks the nodes for a task that its own data leaves a choice, so that the tasks linked to it can join it there.
+// Ranks the nodes for a task whose own data leaves it a choice, so that the tasks linked to it can join it there.
 
 import { isJob } from "../../../../proto/model/service/mode.ts";
 import { mountsAny } from "../../../../proto/model/volume/storage.ts";

@@ -23,7 +23,7 @@ const FINAL_MAX_MS = 900_000;
 /** The delays before further attempts. With those that a job makes itself, they outlast a daemon's restart. */
 const RETRY_DELAYS_MS = [1_000, 4_000, 10_000];
 
-/** A staged copy holds one volume. The first has the move's ID, as in the moves that are already stored. */
+/** Each volume has its own staged copy. The first one's ID is that of the move, which stored moves rely on. */
 export function stagedIdFor({ id, volumes }: NormalizedVolumeMove, volume: string): string {
   const index = volumes.indexOf(volume);
   return index === 0 ? id : `${id}-${index}`;

@@ -46,7 +46,7 @@ export function failMove(
   const maySeal = move.phase === VolumeMove_Phase.FINISHING && restoreHoldOf(tx) === undefined;
   for (const [index, name] of maySeal ? move.volumes.entries() : []) {
     const copy = tx.volumes.get(copyId({ name, nodeId: move.sourceNodeId }));
-    // An operator's later choice of a copy stands.
+    // If an operator has chosen or removed a copy since the move began, that is not undone.
     if (copy === undefined || copy.stale || copy.missing || epochOf(copy) !== move.epochs[index]) continue;
     if (tx.nodes.get(copy.nodeId) !== undefined) activateCopy(tx, copy, { services: copy.homeOf, now });
   }

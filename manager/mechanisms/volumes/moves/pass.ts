@@ -65,7 +65,10 @@ export class MovePass implements Pass {
   }
 }
 
-/** IDs are random, and a drain's moves must choose their targets in the same order as in its plan. */
+/**
+ * Orders moves that were created together. Their IDs are random, and a drain's moves must choose their targets in the
+ * order that its plan predicted.
+ */
 function orderKeyOf({ sourceNodeId, volumes }: NormalizedVolumeMove): string {
   return `${sourceNodeId} ${volumes[0]}`;
 }

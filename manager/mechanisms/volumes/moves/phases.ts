@@ -50,7 +50,8 @@ export function stepOf(tx: WriteTx, move: NormalizedVolumeMove, run: MoveRun): S
   if (services.join() !== move.services.join()) return next({ ...move, services });
   if (move.phase === PREPARING || move.phase === COPYING) return copying(tx, { move, group, target }, run);
   if (move.phase === STOPPING) return stopping(tx, move, run);
-  // The source's seal is what proves that nothing writes. This catches a task that came back with its node.
+  // The source's seal is what guarantees that nothing writes during the final copy. This check only catches a task that
+  // came back with its node.
   if (tasksOnSource(tx, move).length > 0) return failed(`a task is still using the volume on ${move.sourceHostname}`);
   return awaitRound(tx, move, run) ?? next(commitMove(tx, move, { now: run.now, source, target }));
 }

@@ -46,7 +46,8 @@ export function homeGroupsOn(tx: ReadTx, node: NormalizedNode, skipped: readonly
     const group = groupOf([name]);
     const isTaken = group.volumes.some((each) => seen.has(each));
     for (const each of group.volumes) seen.add(each);
-    // A former home that its service now has on every node ties no task to this one.
+    // If the service now has a copy of the volume on every node, its former home ties no task to this node and need not
+    // move.
     const isPerNode = group.members.length === 0 && whyPerNode(tx, group) !== undefined;
     return isTaken || isPerNode ? [] : [group];
   });

@@ -48,7 +48,8 @@ function currentNeeds(tx: ReadTx, copy: NormalizedVolumeCopy): readonly NodeNeed
   const homed = slotsOn(tx, copy).map(({ service }) => service);
   const current = (homed.length > 0 ? homed : writersOf(tx, copy)).map((service) => needsOf(tx, service));
   if (current.length === 0) return copy.needs;
-  // A stack's services are removed one by one, so one that has left counts until the data goes where it could not run.
+  // A stack's services are removed one by one, so the last one's needs are not all that the data had. Those of a
+  // removed service are kept until the data is on a node that does not meet them.
   const node = tx.nodes.get(copy.nodeId);
   const earlier = copy.needs
     .filter(({ service }) => copy.homeOf.includes(service) && !current.some((each) => each.service === service))
@@ -61,7 +62,8 @@ function writersOf(tx: ReadTx, copy: NormalizedVolumeCopy): readonly NormalizedS
   const tasks = tx.tasks
     .byNode(copy.nodeId)
     .filter((task) => (!isHome(copy) || copy.homeOf.includes(task.serviceName)) && writtenBy(task).includes(copy.name));
-  // An update that drops the mount may also drop the constraints that were there for its sake.
+  // A service whose mounts have changed is ignored. The update that dropped the mount may also have dropped the
+  // constraints that applied to its data.
   const services = tasks.flatMap(({ serviceId, spec }) => {
     const service = tx.services.get(serviceId);
     const isCurrent = service?.pendingDelete === false;

@@ -38,7 +38,10 @@ export function ruleOf(tx: ReadTx, copy: NormalizedVolumeCopy): DataRule {
   return { name, users, inherited: needs.length > 0 || copy.homeOf.length > 0 ? needs : deployerNeeds(tx, copy) };
 }
 
-/** A read-only mount, or a task that never starts, creates a volume for which no service's needs are recorded. */
+/**
+ * The limits of the deployers who own the volume's stack. They apply when no service's needs are recorded, as for a
+ * volume that was created by a read-only mount or by a task that never started.
+ */
 function deployerNeeds(tx: ReadTx, { stack }: NormalizedVolumeCopy): readonly NodeNeeds[] {
   return tx.users
     .all()
@@ -113,7 +116,10 @@ export function whyUnfitNow(tx: ReadTx, rule: DataRule, load: NodeLoad): string 
   );
 }
 
-/** The files can still be copied after a failure, so this does not keep a replica off the node. */
+/**
+ * Says which host path with files the node lacks. An operator can still copy those after a failure, so `whyExcluded`
+ * leaves this out, and the node can get a replica.
+ */
 function whyNoFiles(tx: ReadTx, { users }: DataRule, load: NodeLoad): string | undefined {
   return users.flatMap(({ service: { spec } }) =>
     readPathFilters(tx, spec)

@@ -24,7 +24,7 @@ export function awaitedRecovery(tx: ReadTx, task: NormalizedTask): RecoveryWait 
   }
   const awaited = recoveryOf(tx)?.volumes.filter((each) => isAwaited(each) && needs(tx, task, each)) ?? [];
   const failed = awaited.find(({ state }) => state === State.FAILED);
-  // Viewers read a task's error, and the volume's message may quote a node's.
+  // The volume's own message is left out, because it may quote a node's error, and viewers can read a task's error.
   if (failed !== undefined)
     return {
       reason: `volume ${failed.name} was not recovered: "tsswarm system recover" tries again or says why`,
@@ -53,7 +53,8 @@ function needs(tx: ReadTx, task: NormalizedTask, volume: RecoveredVolume): boole
     const isThere = tx.volumes.byName(name).some((copy) => copy.nodeId === node.id && isPresent(tx, copy));
     return node.description.hostname === hostname || (isUnplanned(volume) && !isThere);
   }
-  // Replicas that have a copy on each node may still have the home from when they were one.
+  // Replicas with a copy on each node may still have a home from when the service had one replica. That home does not
+  // show that their data is there, so it is not checked.
   const spec = tx.services.get(task.serviceId)?.spec;
   if (isUnplanned(volume) && spec !== undefined && !mounts.some((mount) => affectsPlacement(spec, mount))) return true;
   const hasOwnCopy = tx.volumes.byName(name).some(({ homeOf }) => homeOf.includes(task.serviceName));

@@ -11,9 +11,13 @@ import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { advanceVolume } from "./step.ts";
 
-/** A node chooses its own host name, so that must not earn it labels forever. */
+/**
+ * A new node inherits the labels of the lost node with its host name. Any node can claim any host name, and labels
+ * decide which tasks it gets, so this ends this long after the recovery began, or when the recovery is over if that is
+ * later.
+ */
 const INHERIT_MS = 86_400_000;
-/** A restore, its jobs, and a home that moves. */
+/** The most changes that one step writes: a restore, its jobs, and a home that moves. */
 const STEP_CHANGES_MAX = 8;
 /** Tasks also decide whether a node fits, but they change too often to check each time. */
 const RECHECK_MS = 10_000;

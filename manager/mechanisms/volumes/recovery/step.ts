@@ -14,7 +14,7 @@ import { isLost, isRestoring } from "../backups/restores.ts";
 import { copyId, hostOf, putCopies } from "../copies.ts";
 import { originFrom } from "../origin.ts";
 
-/** The messages of all volumes are stored in one object. */
+/** The messages of all volumes are stored in the cluster object, so each must be short. */
 const REASON_LENGTH_MAX = 400;
 
 interface Step {
@@ -88,7 +88,8 @@ function start({ newId, tx }: Step, volume: RecoveredVolume): RecoveredVolume {
   const node = hostname === "" ? undefined : tx.nodes.all().find(({ id }) => isFor(tx, volume, id) && !isLost(tx, id));
   if (hostname !== "" && node === undefined)
     return becomes(volume, State.PENDING, `waiting for a node with the host name ${hostname}`);
-  // Among several homes, a restore replaces the one on its node.
+  // If a volume has several homes, a restore replaces the one on its own node. So the record of the lost home first
+  // moves to that node.
   const [home] = lostHomesOf(tx, volume);
   if (node !== undefined && home !== undefined && home.nodeId !== node.id) {
     tx.volumes.remove(home.id);

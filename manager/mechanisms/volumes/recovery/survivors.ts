@@ -9,7 +9,10 @@ import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { hostOf, isHome } from "../copies.ts";
 import { beganAtMs, isRestored, originOf } from "../origin.ts";
 
-/** Such a restore begins a new lineage, so that no surviving copy is retired or overwritten as its replica. */
+/**
+ * Whether the volume restore is part of a recovery. Such a restore begins a new lineage, so that no surviving copy is
+ * retired or overwritten as its replica.
+ */
 export function isRecoveryRestore(tx: ReadTx, id: string): boolean {
   return recoveryOf(tx)?.volumes.some(({ restoreId }) => restoreId === id) === true;
 }
@@ -19,7 +22,10 @@ export function withSurvivorConflict(tx: ReadTx, copy: NormalizedVolumeCopy): No
   return isSurvivor(tx, copy) ? { ...copy, inConflict: true } : copy;
 }
 
-/** The service has then been writing to the restored home, so holding back its next task would protect nothing. */
+/**
+ * Whether a surviving copy was first reported after the home was restored. The service has been writing to the restored
+ * home since, so holding back its next task would protect nothing.
+ */
 export function returnedAfterRestore(tx: ReadTx, copy: NormalizedVolumeCopy, home: NormalizedVolumeCopy): boolean {
   const origin = originOf(home);
   return isRestored(origin) && beganAtMs(origin) <= copy.meta.createdAtMs && isSurvivor(tx, copy);

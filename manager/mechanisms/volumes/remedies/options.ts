@@ -75,7 +75,7 @@ function manualCopies(tx: ReadTx, home: NormalizedVolumeCopy, nodes: readonly No
   return [{ kind: "choose", action, command: useCommand(tx, copyOn(tx, target, home.name), home) }];
 }
 
-/** Unrelated services may have their homes at the same host path. */
+/** Unrelated services may have their homes at the same host path, so the command then names the service. */
 function useCommand(tx: ReadTx, copy: NormalizedVolumeCopy, home: NormalizedVolumeCopy = copy): string {
   const isAmbiguous = isHostPath(copy.name) && hasSeveralHomes(tx, copy);
   const service = isAmbiguous ? ` --service ${home.homeOf[0] ?? "SERVICE"}` : "";
@@ -83,7 +83,7 @@ function useCommand(tx: ReadTx, copy: NormalizedVolumeCopy, home: NormalizedVolu
 }
 
 export function failovers(tx: ReadTx, lost: NormalizedVolumeCopy): readonly Remedy[] {
-  // By ID, because the freshest replica changes with every transfer.
+  // Sorted by ID, because the freshest replica changes with every transfer, and stored advice must not.
   const replica = promotable(tx, lost)
     .toSorted((a, b) => (a.id < b.id ? -1 : 1))
     .find(({ nodeId }) => {

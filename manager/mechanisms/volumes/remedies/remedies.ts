@@ -54,7 +54,8 @@ export function remediesFor(tx: ReadTx, copy: NormalizedVolumeCopy, situation: S
   if (copy.protection?.failoverAtMs !== undefined)
     return [...waiting(tx, copy), { kind: "wait", action: `wait until it ${failoverText(copy.protection)}` }];
   const rejoined = choices(tx, [rejoinedCopyOf(tx, copy) ?? []].flat());
-  // A restored state follows no sealed copy. A newer one is named even if its node takes no tasks.
+  // After a restore of the cluster's state, homes follow only active copies (epochs/follow.ts). So a newer copy that a
+  // move has sealed is offered to the operator, even if its node takes no tasks.
   const newer = tx.volumes
     .byName(copy.name)
     .filter((each) => diskStateOf(each) === VolumeDisk_State.SEALED)

@@ -55,8 +55,9 @@ function takeBack(tx: WriteTx, replica: NormalizedVolumeCopy): boolean {
 }
 
 /**
- * No copy is retired before its successor is active, so the old home still has its mark. An earlier home may have one
- * too, but is behind the replicas. A home outranks the failover that it took back, even if its disk does not show that.
+ * Finds the home from before the failover. No copy is retired before its successor is active, so that home still has
+ * its `retirement`. An earlier home may have one too, but its epoch is behind the replicas'. A home that took back an
+ * earlier failover ranks above that failover's epoch, even if its disk does not show that.
  */
 function oldHomeOf(tx: ReadTx, replica: NormalizedVolumeCopy): NormalizedVolumeCopy | undefined {
   const newest = Math.max(...[replica, ...relativesOf(tx, replica)].map(({ disk }) => disk?.epoch ?? 0));

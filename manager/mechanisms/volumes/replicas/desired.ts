@@ -13,7 +13,10 @@ import { homedMounts, nextTaskOf } from "../uses.ts";
 /** Maximum slots whose volumes are checked for options that the service does not mention. */
 const SLOTS_MAX = 16;
 
-/** The existing services that have their home on the copy. One that only took over a name may be unable to mount it. */
+/**
+ * The existing services that have their home on the copy. A service that only has the name of a removed one is left out
+ * if the node would reject its mount.
+ */
 export function servicesOn(tx: ReadTx, copy: NormalizedVolumeCopy): readonly NormalizedService[] {
   const isRejected = (mount: Mount): boolean => mount.source === copy.name && rejectsMount(copy, mount);
   return copy.homeOf

@@ -37,7 +37,8 @@ export function sourcesOf(tx: ReadTx, name: string): readonly Source[] {
     if (node === undefined || !isPrimary(home) || (home.disk?.capacityBytes ?? 0) === 0) return [];
     const options = whyBlocked(tx, home) === undefined ? desiredOptionsOf(tx, home) : undefined;
     if (options === undefined) return [];
-    // A replica would keep such a service's tasks off its node.
+    // If a service has its own copy of the volume on each node, the volume gets no replicas. A replica cannot be
+    // mounted, so it would keep that service's tasks off its node.
     const isPerNode =
       !isHome(home) &&
       new VolumeNames(tx, (service) => (isAdmitted(tx, service, home) ? mountsWithoutHome(service) : [])).on(node)(name)

@@ -162,7 +162,10 @@ function costOn(tx: ReadTx, home: NormalizedVolumeCopy, nodeId: string): number 
   return diskStateOf(copy) === VolumeDisk_State.RETIRED || isBeingRetired(tx, home, nodeId) ? 2 : Infinity;
 }
 
-/** The previous home is worth waiting for, because it needs only the changes. */
+/**
+ * Whether the node's copy is being retired. Such a previous home is worth waiting for, because as a replica it needs
+ * only the changes and no full transfer.
+ */
 function isBeingRetired(tx: ReadTx, { name }: NormalizedVolumeCopy, nodeId: string): boolean {
   return epochJobsOf(tx, { id: copyId({ name, nodeId }) }).some(
     ({ status, work }) => work?.$case === "retire" && status.error === "",

@@ -1,5 +1,5 @@
-// Warns about a size or replicas that a service requests and will not get, and about the pause of a conversion.
-// Such a request is rejected when it is new (control/validate/volume-options.ts and volume-replicas.ts).
+// Warns about a size or replicas that a service requests and will not get, and about the pause of a conversion. Such a
+// request is rejected when it is new (manager/lifecycle/services/volume-options.ts and volume-replicas.ts).
 
 import { printBytes } from "../../../../proto/base/units.ts";
 import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";

@@ -86,7 +86,7 @@ function advance({ now, tx }: Step, test: NormalizedRestoreTest, running: Restor
   };
   if (job?.work?.$case !== "restoreTest") return end("it was interrupted: run it again");
   if (hasSucceeded(job)) return end("");
-  // The command reports no progress.
+  // A test's command reports no progress while it runs, so its timeout is added to the time that the job may stall.
   const silentMs = job.work.value.command?.timeoutMs ?? 0;
   const failure = failureOf(tx, job, now - silentMs);
   return failure === undefined ? stallsAtMs(job) + silentMs : end(failure);
@@ -136,7 +136,10 @@ function planOrObstacle(
   }
 }
 
-/** A volume that was removed keeps its last pass for as long as its backups are recorded, but no alert. */
+/**
+ * Removes an unscheduled test that is no longer of use. For a removed volume, a passed test stays for as long as its
+ * backups are recorded, but a failed one is removed so that its alert ends.
+ */
 function expire({ now, tx }: Step, test: NormalizedRestoreTest): UnixMs | null {
   const { destinationName, ended, failed, passed, volume } = test;
   const isKnown =

@@ -36,7 +36,10 @@ export function nextTestAtMs({ schedule }: Pick<RestoreTest, "schedule">, now: U
   return schedule === undefined ? 0 : nextBackupAtMs(schedule, now);
 }
 
-/** Records a run that has ended. A weaker test neither makes up for a failure of the scheduled one nor replaces it. */
+/**
+ * Records a run that has ended. While the scheduled test is failing, a manual run with another backup or command
+ * neither clears that failure nor replaces it.
+ */
 export function withResult(test: NormalizedRestoreTest, ended: RestoreTestRun): NormalizedRestoreTest {
   const { endedAtMs, error, isAsScheduled } = ended;
   const wasFailing = test.failed?.isAsScheduled === true && test.schedule !== undefined;
