@@ -63,7 +63,8 @@ export class AddressSet {
     if (this.#owners.has(offset)) return;
     this.#owners.set(offset, owner);
     this.#mark(offset);
-    // The neighbors of a static address are the likeliest to become static too.
+    // Taking a static address does not move the round-robin position. The next automatic addresses would otherwise be
+    // its neighbors, which are the likeliest to be declared static too.
     if (this.#kept.has(offset) || !this.#isInSpan(offset)) return;
     this.#next = offset === this.span.last ? this.span.first : offset + 1;
   }

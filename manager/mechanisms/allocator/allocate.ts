@@ -101,7 +101,8 @@ export class AllocatePass implements Pass {
   #run(tx: WriteTx, run: Run): UnixMs | null {
     const marked = this.#tasks.size + this.#services.size + this.#nodes.size + this.#attachments.size;
     if (marked === 0 && !this.#addresses.hasChanges()) return null;
-    // Addresses come last, because their unread changes are what brings the next run past the check above.
+    // The ports are synced first. If that stops early, the address book still has its unread changes, so the next run
+    // does not return at the check above.
     if (!this.#ports.sync(tx) || !this.#addresses.sync(tx)) return run.now;
     const before = [
       visit(tx, this.#nodes, (id) => this.#node(tx, id, run)),
@@ -162,7 +163,8 @@ export class AllocatePass implements Pass {
     const changed = { ...service, endpoint };
     if (!isSameEndpoint(service.endpoint, endpoint)) {
       if (!tx.fits(run.limit, [changed])) return "full";
-      // Marking ports for the firewall, as after a migration, must not restart the deadlines that count from an update.
+      // An update of the service restarts the deadlines that count from it. So if only the ports' `behindFirewall`
+      // changes, as after a migration, the service is rewritten instead.
       if (isSameEndpoint(unmarked(service.endpoint), unmarked(endpoint))) tx.services.rewrite(changed);
       else tx.services.update(changed);
       this.#addresses.wrote(tx, id);

@@ -92,7 +92,10 @@ export function rejoining(view: ReadTx, request: RejoinNodeRequest, nowMs: numbe
   return node;
 }
 
-/** Its key is recorded when it reports, so that a node that never got the response can try again. */
+/**
+ * Stores a rejoin. The new key is recorded only when the node reports its certificate, so that a node that never got
+ * the response can try again.
+ */
 export function storeRejoined(tx: WriteTx, request: RejoinNodeRequest, certExpiresAtMs: number): void {
   tx.nodes.update({ ...rejoining(tx, request, tx.atMs), certExpiresAtMs, certificate: undefined });
   const { stored } = admit(tx, request, tx.atMs);

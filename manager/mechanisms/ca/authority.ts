@@ -119,7 +119,7 @@ export class Authority {
     const unit = ROLE_UNITS[subject.role];
     const notAfterMs = Math.min(now + subject.expiryMs, this.#root.notAfter.getTime());
     const { KeyUsageFlags } = x509;
-    // Tools derive this identifier from the key in different ways.
+    // Tools derive a key identifier in different ways, so it is read from the root instead of computed from its key.
     const { keyId } = defined(
       this.#root.getExtension(x509.SubjectKeyIdentifierExtension) ?? undefined,
       "a root's key ID",

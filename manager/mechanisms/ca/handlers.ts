@@ -132,7 +132,7 @@ class NodeCa {
   async join(request: IssueNodeCertificateRequest, caller: Caller): Promise<IssueNodeCertificateResponse> {
     const { clock, store, random, logger } = this.#options;
     const from = sourceOf(caller);
-    // Without a cluster, no token is known to be invalid.
+    // This throws Unavailable if there is no cluster yet. `admit` would instead reject a valid token as invalid.
     this.cluster();
     try {
       const admitted = admit(store.view(), request, clock.now());

@@ -7,7 +7,10 @@ import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 
-/** Keys that were certified but not yet used. An abandoned request can arrive after the one that replaced it. */
+/**
+ * How many keys that were certified but not yet used stay listed. One is not enough, because an abandoned request can
+ * arrive after the one that replaced it.
+ */
 const UNUSED_KEYS_MAX = 4;
 
 /** Throws PermissionDenied. `keyHash` is undefined for a call within this process. */

@@ -34,7 +34,8 @@ export async function suppliedRoot(
   if (current.publicKey.equals(certificate.publicKey))
     throw invalid("key", "it is the key of the current root; a new root needs a new key");
   try {
-    // TLS finds an issuer by these two, and tries only the first match.
+    // TLS finds an issuer by its name and key identifier, and tries only the first match. Both roots are trusted during
+    // the rotation, so their identifiers must differ.
     const keyId = keyIdOf(root.certPem);
     if (keyId === undefined || keyId === keyIdOf(currentPem))
       throw new Error('it needs a subject key identifier of its own; add "subjectKeyIdentifier=hash"');

@@ -56,7 +56,7 @@ export class UserAuthority {
     return signLeaf(this.#sources.random, root, {
       name: user.name,
       publicKey: new x509.PublicKey(new Uint8Array(user.publicKey)),
-      // Certificates count whole seconds. The stored expiry decides.
+      // Certificates have times in whole seconds, so this is rounded up. The exact expiry is the stored one.
       notAfter: new Date(Math.ceil(user.expiresAtMs / 1_000) * 1_000),
       notBefore: new Date(this.#sources.clock.now() - DEFAULTS.certBackdateMs),
       extensions: [new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.clientAuth])],

@@ -89,7 +89,10 @@ export class AssignmentSet {
   }
 }
 
-/** Agents ignore updates that do not raise the desired state, so a kept task stays as it is and no node starts it. */
+/**
+ * A task that a restore keeps is sent with desired state NEW. Agents ignore updates that do not raise the desired
+ * state, so a node that has the task leaves it as it is, and no node starts it.
+ */
 function forAgent(task: NormalizedTask): NormalizedTask {
   return task.kept !== undefined && wantsToRun(task.desiredState) ? { ...task, desiredState: TaskState.NEW } : task;
 }

@@ -237,7 +237,8 @@ export class Dispatcher {
       this.#life.arrived(nodeId, addr, { isResumed });
       const ready = nodeReady(nodeId, { description, addr });
       let level = this.#storedLevel();
-      // It comes first, so that the node never gets a table with less encryption than it has.
+      // After a restore, the encryption that the node uses is stored before the node becomes ready, so that it never
+      // gets a network table with less encryption than it has.
       if (store.view().nodes.get(nodeId)?.mayRejoin === true && request.encryption !== undefined)
         await this.#writer.write([keepEncryption(request.encryption)]);
       await this.#writer.write(wantsTasks ? [noteEndOfWait, ready] : [ready]);
@@ -266,7 +267,8 @@ export class Dispatcher {
           reported = { node, managers: this.#managers, hasMovingTasks: isMoving, trust };
           yield {
             ...reported,
-            // A smaller message lets `network doctor` reach a node whose link drops large packets.
+            // The host report is left out. The message is then small enough for `network doctor` to reach a node whose
+            // link drops large packets.
             node: { ...node, host: undefined },
             sessionId: session.id,
             streams: fresh,

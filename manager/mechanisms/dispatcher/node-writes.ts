@@ -69,8 +69,9 @@ export function nodeState(
 }
 
 /**
- * Forcing the drain of a down node confirms that its tasks have stopped. One that was forced earlier only requested it,
- * so it becomes an ordinary drain while a writer of shared storage may be left.
+ * Returns the spec for a node that has just gone down. Forcing the drain of a down node is the operator's confirmation
+ * that its tasks have stopped. A drain that was forced while the node was up confirms nothing, so it becomes an
+ * ordinary drain if a task there may still write to shared storage.
  */
 function specWhenLost(tx: WriteTx, { id, spec }: NormalizedNode): NormalizedNode["spec"] {
   const mayWrite = (task: NormalizedTask): boolean => {
@@ -80,7 +81,10 @@ function specWhenLost(tx: WriteTx, { id, spec }: NormalizedNode): NormalizedNode
   return spec.drainForce && tx.tasks.byNode(id).some(mayWrite) ? { ...spec, drainForce: false } : spec;
 }
 
-/** A node whose tasks took long to stop is already down for its missed heartbeats. */
+/**
+ * Records that the node has left. If its tasks took long to stop, missed heartbeats have already marked it down, and
+ * that time is kept.
+ */
 export function nodeLeft(nodeId: string, stale: () => boolean): Write {
   return onNode(nodeId, (node, tx) => {
     const { addr, downAtMs = tx.atMs } = node.status;

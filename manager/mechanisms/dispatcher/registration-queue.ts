@@ -34,7 +34,8 @@ export class RegistrationQueue {
 
   async #wait(nodeId: string, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
-    // The older call would be admitted last, and end the newer session.
+    // The queue is last in, first out, so an older call of this node would be admitted later and end the newer session.
+    // It is rejected instead.
     this.#remove((each) => each.nodeId === nodeId)?.reject(unavailable("the node registered again"));
     const waiter = { nodeId, ...Promise.withResolvers<undefined>() };
     this.#waiting.push(waiter);

@@ -37,7 +37,7 @@ export function withArrivals(load: NodeLoad, tasks: readonly NormalizedTask[], c
 }
 
 function follows(task: NormalizedTask, moves: readonly NormalizedVolumeMove[]): boolean {
-  // A task without volumes belongs to a move through a follower.
+  // A task without volumes belongs to the move if its service does, as a follower or a followed service.
   const isMoved = (volumes: readonly string[]): boolean => mountsAny(task, volumes) || mountedBy(task).length === 0;
   return moves.some(({ services, volumes }) => services.includes(task.serviceName) && isMoved(volumes));
 }

@@ -101,7 +101,10 @@ function followedNodeOf(tx: ReadTx, task: NormalizedTask): string | undefined {
   return placed.length === 1 && predecessorOf(tx, task) === undefined ? placed[0]?.nodeId : undefined;
 }
 
-/** A slot returns only once from the operation that stopped it. */
+/**
+ * Whether the task may go back to the node on which an operation stopped its slot, even if that node is drained or
+ * paused. Only the first successor that gets a node may.
+ */
 function mayReturn(
   tx: ReadTx,
   task: NormalizedTask,

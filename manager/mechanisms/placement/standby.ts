@@ -66,7 +66,10 @@ export function isMoving(tx: ReadTx, { cause, replaces }: NormalizedTask): boole
   return isMoveCause(cause) || (node !== undefined && !isAvailable(node));
 }
 
-/** Returns the move's standby that this task repeats with the static address. The task inherits its room. */
+/**
+ * A move's standby is prepared without the slot's static address, and is replaced once the address is free. Returns the
+ * standby that this task replaces in that way. The task inherits the room that it held on its node.
+ */
 export function addresslessStandbyOf(tx: ReadTx, task: NormalizedTask): NormalizedTask | undefined {
   if (staticNetworks(task).length === 0 || !isMoving(tx, task)) return undefined;
   return tx.tasks

@@ -1,5 +1,5 @@
-// Chooses the routers that stay healthy while the overlay network of every router is down: those whose own node runs the
-// most routed services. Only the leader can tell that from the failure of a single router.
+// Chooses the routers that stay healthy while the overlay network of every router is down: those whose own node runs
+// the most routed services. A router cannot tell whether it alone is cut off, so the leader decides.
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";

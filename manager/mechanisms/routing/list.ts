@@ -87,7 +87,10 @@ function routeStatus({ now, routers, view }: Known, entry: RouteEntry, index: nu
   };
 }
 
-/** What the leader knows comes first, because a router sees only that something is missing. */
+/**
+ * A problem that the leader finds in the store takes precedence over the routers' errors, because a router sees only
+ * that something is missing, not why.
+ */
 function failuresOf(view: ReadTx, entry: RouteEntry, routers: RouterStates): readonly RouteStatus_Failure[] {
   const message = entry.config && resourceProblem(view, entry.config);
   if (message === undefined) return routers.failures(entry.id);

@@ -114,7 +114,8 @@ export class Groups {
  * their slot has just released. Tasks that depend on other services come last.
  */
 function turnOf(task: NormalizedTask, isAttracted: boolean): Turn {
-  // Its predecessor was stopped because there is room now (orchestrator/evictions.ts).
+  // An evicted task was stopped because its successor fits now, so no other task may take that room first
+  // (orchestrator/evictions.ts).
   if (task.cause === DRAIN_CAUSE && task.replaces === "") return 0;
   if (task.replaces !== "" && staticNetworks(task).length > 0 && !lacksStaticAddress(task)) return 0;
   if (task.generation > 1 && task.spec.container.mounts.some(isOnNode)) return 1;

@@ -1,5 +1,5 @@
 // Assigns a node to every pending task, or records on the task why there is none. Unplaced tasks are retried when a
-// node, service or other task changes. Node selection is in manager/placement.
+// node, service or other task changes. Node selection is in ../placement/.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { type Reason, because } from "../../../proto/base/reason.ts";
@@ -237,7 +237,7 @@ function noted(task: NormalizedTask, { error, why }: Unplaced): NormalizedTask {
   return task.status.error === error ? task : { ...task, status: withTaskError(task.status, error, why) };
 }
 
-/** Its error is part of a waiting task's reason. */
+/** Whether the event concerns a volume job that tasks wait for. The job's error is part of their status. */
 function isHoldingJob(event: StoreEvent): boolean {
   return event.kind === "volumeJob" && ["activate", "convert"].includes(event.object.work?.$case ?? "");
 }

@@ -179,7 +179,7 @@ function checkPath(field: Field<string>): void {
   checkText(field, PATH_LENGTH_MAX);
   if (!field.value.startsWith("/")) throw invalidField(field, "it must be an absolute path");
   checkTemplateField(field);
-  // It could cancel the part that gives each slot its own data.
+  // A ".." could cancel the templated part of the path, which gives each slot its own data.
   if (isTemplate(field.value) && field.value.split("/").includes(".."))
     throw invalidField(field, 'a path with a template must not contain ".."');
 }

@@ -1,4 +1,5 @@
-// Validates a service's routes and the cluster's router settings. Conflicts need the store: see ../routes/.
+// Validates a service's routes and the cluster's router settings. Conflicts need the store: see
+// manager/lifecycle/routes/conflicts.ts.
 
 import type { RouterConfig } from "../../../proto/gen/route-specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";

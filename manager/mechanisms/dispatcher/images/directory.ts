@@ -115,7 +115,8 @@ export class ImageDirectory {
 
   #orderAfter(own: Holding | undefined): number {
     if (own === undefined) return (this.#last += 1);
-    // The node had the complete image and lost it, so any of the others may be fetching from it.
+    // The node had the complete image and lost it, so any of the others may be fetching from it. It goes first in the
+    // order, so that it never waits for one of them.
     return own.kind === "whole" ? (this.#first -= 1) : own.order;
   }
 

@@ -167,7 +167,7 @@ export class ImageSources {
     if (node === undefined) return false;
     if (this.locations.packagesFor(node).some(({ tag }) => tag?.digest === digest)) return true;
     if (this.#sent.has(`${nodeId} ${digest}`)) return true;
-    // A deployer may use another manager's tag through this one.
+    // A deployer who is connected to this manager may use a tag that another manager has.
     const isManager = node.role === NodeRole.MANAGER;
     if (isManager && this.locations.managerTags().some(({ tag }) => tag.digest === digest)) return true;
     const stack = this.locations.filesStackOf(digest);

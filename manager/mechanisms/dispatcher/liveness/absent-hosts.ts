@@ -36,7 +36,8 @@ export async function probeAbsentHosts(
   signal: AbortSignal,
 ): Promise<void> {
   const dueMs = clock.monotonicMs() + REGISTER_MS + extraRegistrationMs(hosts.length);
-  // Nothing listens on a worker's cluster port, so firewalls often drop the probe.
+  // Nothing listens on a worker's cluster port, so firewalls often drop the probe. A worker that does not respond
+  // therefore counts as gone only if another worker has responded, or once it is overdue.
   let workersAnswer = false;
   const ask = async ({ nodeId, addr, isManager, behindNat }: AbsentHost): Promise<void> => {
     const isSilent = (await probe(addr, { timeoutMs: PROBE_MS, signal, behindNat })) === "silent";

@@ -8,7 +8,10 @@ import type { Store } from "../../../persistence/store/store.ts";
 export type LockProbe = (addr: string, signal: AbortSignal) => Promise<boolean>;
 
 const PROBE_MS = 2_000;
-/** Covers the time from an unlock to the node's session, and limits how often forged responses can raise an alert. */
+/**
+ * How long a node counts as locked after it claims to be. This covers the time from an unlock to the node's session,
+ * and limits how often forged responses can raise an alert.
+ */
 const VALID_MS = 30_000;
 
 interface LockedManagersOptions {

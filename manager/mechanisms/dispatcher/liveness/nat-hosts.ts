@@ -1,5 +1,6 @@
-// Decides how, and whether, a host behind NAT can be probed. Its probes take the tunnel, and a node whose daemon is down
-// does not follow changes to that. Failed probes would then start a second writer next to its running containers.
+// Decides how, and whether, a host behind NAT can be probed. Its probes go through the tunnel, and a node whose daemon
+// is down does not learn of a new key or port at the leader's end. Probes would then fail although the host is up, and
+// a second writer could start beside its running containers.
 
 import { tunnelPortOf } from "../../../../proto/model/network/encryption.ts";
 import { isBehindNat } from "../../../../proto/model/network/nat.ts";

@@ -54,7 +54,8 @@ export function pathMtu(nodes: readonly NormalizedNode[]): PathMtu {
   return {
     bare: Math.min(...paths.map(({ bare }) => bare)),
     encapsulated: Math.min(...paths.map(({ encapsulated }) => encapsulated)),
-    // A node with IPv6 outside may talk to the node with the narrowest path.
+    // The tunnel's overhead is larger over IPv6, and such a node may send to the node with the smallest MTU. So the
+    // largest overhead is subtracted from the smallest MTU.
     tunnel: Math.min(...paths.map(({ bare }) => bare)) - Math.max(...paths.map(({ bare, tunnel }) => bare - tunnel)),
   };
 }

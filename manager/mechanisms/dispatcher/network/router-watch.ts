@@ -121,7 +121,7 @@ export class RouterWatch {
     return this.#until(outstanding, { ms: this.#briefMs(), signal });
   }
 
-  /** Waits for every router, because the CA may ask any of them. */
+  /** Waits for every router, because the CA may send its challenge request to any of them. */
   untilCertificateServed(certificateId: string, signal: AbortSignal): Promise<readonly string[]> {
     const keys: readonly EntryKey[] = [`certificate/${certificateId}`];
     return this.#until(({ id }) => (this.#serves(id, keys) ? undefined : Infinity), { ms: CERTIFICATE_MS_MAX, signal });

@@ -27,7 +27,9 @@ export class Routers implements RouterReports, RouterStates {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Undefined while the states would throw, which a pass must not. */
+  /**
+   * Undefined while the dispatcher is not running. The methods of RouterStates throw then, and a pass must not throw.
+   */
   whileRunning(): RouterStates | undefined {
     return this.#running() && this;
   }

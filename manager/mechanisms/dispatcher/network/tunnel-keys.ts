@@ -32,8 +32,8 @@ export function withOwnKeys(view: ReadTx, nodeId: string, description: NodeDescr
 }
 
 /**
- * Returns the key generation to store with a new description. A key that follows a gap may be the old one, so it does
- * not count as a rotation.
+ * Returns the key generation to store with a new description. If the node had reported no key for a while, the key that
+ * it reports now may be its old one, so that does not count as a rotation.
  */
 export function keyGeneration(view: ReadTx, node: NormalizedNode, { tunnel }: NodeDescription): number | undefined {
   const [before, after] = [node.description.tunnel?.publicKey ?? "", tunnel?.publicKey ?? ""];

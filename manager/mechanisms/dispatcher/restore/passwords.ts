@@ -1,4 +1,5 @@
-// Gives a restored backup's password files what a router reports from the lost cluster.
+// After a restore, updates the routes' password files with the passwords that a router reports from the lost cluster,
+// which may be newer than the backup.
 
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { sha256Hex } from "../../../../proto/base/sha256.ts";
@@ -50,7 +51,8 @@ export function keepPasswords(tx: WriteTx, reported: ReportedPasswords, mode: Mo
 
 function mayChange(view: ReadTx, file: NormalizedFile, reported: ReportedPasswords, mode: Mode): boolean {
   const [current, versions] = [currentVersion(view, file), view.fileVersions.byFile(file.id)];
-  // An earlier version is outdated, unless a user has returned to it, as by removing the user who was added last.
+  // A report that matches an earlier version of the secret is outdated, unless the router's protection changed after
+  // the current version was made. A user has then returned to that content, as by removing the user who was added last.
   const isLater = reported.changedAtMs > (current?.meta.createdAtMs ?? 0);
   if (versions.some((each) => textOf(each) === reported.htpasswd && (each.id === current?.id || !isLater)))
     return false;

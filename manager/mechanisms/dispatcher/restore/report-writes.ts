@@ -34,7 +34,8 @@ export function restoreReportWrites(
     if (status !== undefined)
       return [
         changed(task.id, (now) => (now.nodeId === nodeId ? now : withItsVolumes({ ...now, nodeId }))),
-        // A node that was powered off reports its boot time, but the task may have ended and been replaced long before.
+        // A node that was powered off reports its boot time as the task's end, but the task may have ended and been
+        // replaced long before. So its end is dated just before the restore.
         changed(task.id, (now) =>
           isTerminal(status.state) && !isTerminal(now.status.state)
             ? { ...now, endedAtMs: hold.restoredAtMs - 1 }

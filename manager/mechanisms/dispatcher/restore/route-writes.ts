@@ -27,16 +27,22 @@ type Served = Pick<ProtectionInUse, "changedAtMs" | "routes">;
 
 /** The clocks of the node and of the manager that made the backup may differ. */
 const SKEW_MS = 3_600_000;
-/** Without a hold, a report is late this long after the first. By then, users may have ended protection on purpose. */
+/**
+ * Without a hold, a report counts as late this long after the first one. Users may have ended protection on purpose by
+ * then, so a late report changes only the routes that no user has set since the restore.
+ */
 const REPORTS_MS = 300_000;
 const ACTION = "protection kept after a restore";
 
-/** A node that has been down since before the backup knows only protection that users have ended or replaced. */
+/**
+ * Whether the reported protection may be newer than the backup. A node that has been down since before the backup knows
+ * only protection that users have since ended or replaced.
+ */
 export function isNews(changedAtMs: number, { knownAtMs }: { readonly knownAtMs: number }): boolean {
   return changedAtMs > knownAtMs - SKEW_MS;
 }
 
-/** A router may be compromised, so its report only narrows what routes admit. Other nodes have no say. */
+/** A router may be compromised, so its report only narrows what routes admit. Reports from other nodes are ignored. */
 export function reportedRouteWrites(
   view: ReadTx,
   { nodeId, ...served }: Served & { readonly nodeId: string },
@@ -47,7 +53,8 @@ export function reportedRouteWrites(
   const firstAtMs = restored.routesReportedAtMs;
   if (restoreHoldOf(view) !== undefined || firstAtMs === 0 || nowMs <= firstAtMs + REPORTS_MS)
     return routeWrites(view, served, "narrow");
-  // The dashboard's route has no history that would show a user's change.
+  // The report is late. The dashboard's route has no history that would show whether a user has changed it, so it is
+  // left alone.
   const routes = served.routes.filter(({ isDashboard }) => !isDashboard);
   return routeWrites(view, { ...served, routes }, "narrow", (service) => hasRestoredRoutes(view, service, restored));
 }
@@ -134,7 +141,7 @@ export function routeWrites(
     });
     const ofService: Write = (tx) => {
       const service = tx.services.get(id);
-      // A user has been faster.
+      // A user has changed the routes since this write was planned, and that change is kept.
       if (service === undefined || !equalValues(service.spec.routes, before.routes)) return 0;
       const info = { id: `${id}-${service.revision}`, author: "tsswarm", action: ACTION };
       const kept = withoutNewBypasses({ ...service.spec, routes: spec.routes }, service.spec);

@@ -46,7 +46,10 @@ export class VolumeJobSet {
     return true;
   }
 
-  /** Returns all changes since the last call. They must be sent in one message, so that no staged copy is unnamed. */
+  /**
+   * Returns all changes since the last call. They must be sent in one message, because the node deletes a staged copy
+   * as soon as no job names it.
+   */
   changes(view: ReadTx): readonly AssignmentChange[] {
     if (this.#version === this.#session.volumeJobsVersion) return [];
     const before = this.#sent;

@@ -21,7 +21,10 @@ export interface Desired {
 
 const DAY_MS = 86_400_000;
 const UNUSED_MS_MAX = 90 * DAY_MS;
-/** The wildcard's service may be recreated, and an order for each of its hosts could exhaust the CA's weekly limit. */
+/**
+ * How long a host waits before it orders its own certificate, after the wildcard that it shared is gone. The wildcard's
+ * service may only be being recreated, and an order for each of its hosts could exhaust the CA's weekly limit.
+ */
 const WILDCARD_RETURN_MS = 3_600_000;
 const WILDCARD_IS_GONE =
   "the wildcard whose certificate it shares has no route: add one, set up ACME, or give this route cert=SECRET or tls=none";
@@ -37,7 +40,7 @@ const NO_CHAIN = {
   renewalCheckAtMs: 0,
 } satisfies Partial<Certificate>;
 
-/** `stored` has only its ID and host if nothing is stored yet. */
+/** `before` has only its ID and host if nothing is stored yet. */
 export function desiredCertificate(view: ReadTx, before: Certificate, claims: readonly Claim[], now: UnixMs): Desired {
   const stored = { ...before, followsWildcard: undefined };
   const [claim] = claims;
@@ -91,7 +94,10 @@ function mayServe(stored: Certificate, claims: readonly Claim[], now: UnixMs): b
   return stored.unusedSinceMs === 0 || (stored.source === claims[0]?.source && stored.expiresAtMs > now);
 }
 
-/** Keeps what a CA limits or would count against the host: the chain, the order and the backoff. */
+/**
+ * For a host that no route uses. Its chain, order and backoff stay stored for a while, because getting them again would
+ * count against the CA's rate limits.
+ */
 function unused(stored: Certificate, now: UnixMs): Desired {
   const isWorthKeeping = stored.chainPem !== "" || stored.order !== undefined || (stored.failure?.retryAtMs ?? 0) > 0;
   const isCopied = stored.owner !== "" || stored.source === Tls.SECRET || stored.origin === FROM_WILDCARD;

@@ -47,7 +47,10 @@ export function nextFailure(
   };
 }
 
-/** Whether the next failure ends the order, which a CA may never finish. Users' retries can fail often within a minute. */
+/**
+ * Whether the next failure abandons the order, because a CA may never finish one. The count of failures alone is not
+ * enough, since a user's retries can fail many times within a minute, so the order must also be an hour old.
+ */
 export function givesUpOrder({ failure, order }: Certificate, now: UnixMs): boolean {
   return ((failure?.count ?? 0) + 1) % ORDER_FAILURES_MAX === 0 && now - (order?.createdAtMs ?? 0) >= HOUR_MS;
 }

@@ -1,5 +1,6 @@
-// Gives earlier routes, to which a rollback or a restore returns, the protection that their requests have now. Nobody asks
-// for these routes option by option, so they never admit more than the current ones. Pure.
+// A rollback or restore returns to earlier routes, which may lack the authentication, allow-list or HTTPS that their
+// requests have now. The user has not reviewed those routes option by option, so they get the current protection and
+// never admit more than the current ones. Pure.
 
 import { equalValues } from "../../../../proto/base/equal.ts";
 import { shortList } from "../../../../proto/base/text.ts";
@@ -130,7 +131,8 @@ function withGuards(route: RouteConfig, { route: now }: Site, { answers, mode }:
   if (!hasLogin(now)) return { ...route, allow };
   const options = route.options ?? RouteOptions.create();
   const auth = now.options?.forwardAuth;
-  // One whose service is missing admits nobody, so it only stays for lack of an earlier one.
+  // Forward authentication whose service is missing admits nobody, so the current setting is then kept only if the
+  // earlier route has none.
   const forwardAuth = mode === "replace" && auth !== undefined && answers(auth) ? auth : (options.forwardAuth ?? auth);
   const [earlier, later] = [options.basicAuthSecret, optionFile(now, "secret")];
   const basicAuthSecret = mode === "replace" ? later || earlier : earlier || later;

@@ -1,4 +1,5 @@
-// A route with a login never asks for it over plain HTTP, unless it has tls=none or did so before an upgrade. Pure.
+// Keeps a route with authentication from requesting credentials over plain HTTP. Routes with tls=none are exempt, as
+// are those that already did so before an upgrade. Pure.
 
 import { equalValues } from "../../../../proto/base/equal.ts";
 import { RouteConfig, RouteConfig_Http, RouteConfig_Tls } from "../../../../proto/gen/route-specs.ts";
