@@ -1,5 +1,5 @@
-// Queues the list of healthy routers for each webhook that subscribes to it, whenever it changes. The same commit stores
-// the list's digest, so a new leader neither repeats nor misses a change.
+// Queues the list of healthy routers for each webhook that subscribes to it, whenever it changes. The same commit
+// stores the list's digest, so a new leader neither repeats nor misses a change.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";

@@ -46,7 +46,7 @@ export class AnnouncePass implements Pass {
       const [first] = alerts;
       if (first === undefined) continue;
       const dueAtMs = Math.max(first.meta.updatedAtMs + GATHER_MS, (this.#lastAtMs.get(group) ?? 0) + INTERVAL_MS);
-      // A longer wait means that the clock was set back.
+      // A wait beyond the interval means that the clock was set back, so the group is announced at once.
       if (dueAtMs > now && dueAtMs <= now + INTERVAL_MS) {
         wakes.push(dueAtMs);
         continue;

@@ -57,7 +57,7 @@ function unknownCondition(
   if (event === "image-outdated") return imageUnchecked(store.view(), id);
   const node = event === "node-down" ? store.view().nodes.get(id) : undefined;
   if (node === undefined || node.status.state === NodeStatus_State.DOWN) return undefined;
-  // A node is still stored as ready in a new leader's first moments.
+  // Right after an election, a dead node is still stored as ready, so it must also have a session with this leader.
   if (node.status.state === NodeStatus_State.READY && hasSession?.(id) !== false) return undefined;
   return { objectName: nodeName(node), reason: "it has not connected to the current leader yet" };
 }

@@ -99,7 +99,7 @@ export async function testWebhook(
   if (alerts === undefined) throw preconditionError("this manager does not send alerts");
   const webhook = findWebhook(store.view(), ref);
   const result = await alerts.test(webhook, signal);
-  // Otherwise the error of a dropped message would last until the next alert.
+  // A successful test clears the stored error. That of a dropped message would otherwise stay until the next alert.
   if (result.error === "" && webhook.error !== "")
     await store.update((tx) => tx.webhooks.update({ ...findWebhook(tx, webhook.id), error: "" }));
   return result;

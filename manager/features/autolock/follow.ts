@@ -34,11 +34,12 @@ export function followUnlockKey(deps: FollowDeps, signal: AbortSignal): Promise<
     logger.warn("failed to apply the cluster's unlock key; retrying", { error: errorText(error) });
   const loop = new WorkerLoop(deps);
   const follow = async (): Promise<void> => {
-    // A store that is behind may hold an older key than the disk has, or none.
+    // A store that is behind may hold an older key than the disk has, or none, so it must catch up before its key is
+    // used.
     while (!isSettled(deps))
       if (await deps.catchUp(signal)) await settle(deps, signal);
       else await clock.sleep(QUORUM_RETRY_MS, signal);
-    // Installing a snapshot changes the store without events.
+    // Installing a snapshot changes the store without events, so the key is also checked periodically.
     loop.wakeWithin(CHECK_MS);
   };
   return loop.run(signal, { kinds: ["cluster"], step: () => retry({ clock, signal, delay, onRetry }, follow) });

@@ -1,5 +1,5 @@
-// Removes the previous root CA's key from this manager's log and snapshots once a rotation has finished. An empty marker
-// file says that this is still to be done, so a crash or a failure only delays it.
+// Removes the previous root CA's key from this manager's log and snapshots once a rotation has finished. An empty
+// marker file says that this is still to be done, so a crash or a failure only delays it.
 
 import type { Disk } from "../../../proto/base/disk.ts";
 import { errorText } from "../../../proto/base/errors.ts";
@@ -37,7 +37,10 @@ export function purgeOldRoots(deps: PurgeDeps, signal: AbortSignal): Promise<voi
   });
 }
 
-/** Returns the digest of the root that it has dealt with. A manager that was behind may have skipped a whole rotation. */
+/**
+ * Returns the digest of the root that it has dealt with. A manager that was behind may have skipped a whole rotation,
+ * so a digest other than `before` also starts the purge.
+ */
 async function reconcile(
   deps: PurgeDeps,
   before: string | undefined,

@@ -25,7 +25,8 @@ export interface LogRewriteDeps {
 
 export async function rewrap(deps: RewrapDeps, unlockKey: string, signal: AbortSignal): Promise<void> {
   const { history, lock } = deps;
-  // Turning autolock on takes two rounds.
+  // Turning autolock on takes two rounds: the first round's disk key was stored unencrypted and may survive in freed
+  // blocks, so the second round replaces it.
   do {
     await lock.begin(unlockKey);
     await history.rewrap();
@@ -38,7 +39,8 @@ export async function rewrap(deps: RewrapDeps, unlockKey: string, signal: AbortS
 export async function rewriteLog(deps: LogRewriteDeps, signal: AbortSignal): Promise<void> {
   const { clock, storage } = deps;
   await storage.retireKeys();
-  // Its log entry starts a new segment, and lets the next snapshot cover all the old ones.
+  // Renewing the node's key writes a log entry. That entry starts a new segment, so the next snapshot can cover all the
+  // old ones.
   await deps.renewNodeKey(signal);
   const deadlineMs = clock.monotonicMs() + SNAPSHOT_MS;
   while (!(await storage.dropRetired())) {

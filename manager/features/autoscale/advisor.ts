@@ -1,5 +1,6 @@
 // Holds the samples and load histories of one leader's term, and finds the services whose replicas should change, so
-// that the passes run only for those. Like a pass, it is pure: manager/features/autoscale/autoscaler.ts supplies samples and time.
+// that the passes run only for those. Like a pass, it is pure: manager/features/autoscale/autoscaler.ts supplies
+// samples and time.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import type { RouterReport } from "../../../proto/gen/routes.ts";

@@ -18,7 +18,10 @@ export class AutoscalePass implements Pass {
     this.#advisor = advisor;
   }
 
-  /** A request may have arrived while the service's stop was being committed. */
+  /**
+   * Revisits a service that has just been scaled to 0, because a request may have arrived while that was being
+   * committed.
+   */
   observe({ kind, object }: StoreEvent): void {
     if (kind === "service" && object.spec.autoscale !== undefined && replicasOf(object.spec) === 0)
       this.#advisor.due.add(object.id);
@@ -44,7 +47,10 @@ export class AutoscalePass implements Pass {
   }
 }
 
-/** The version is negative while a change to the service is uncommitted. */
+/**
+ * The version since which only the autoscaler has changed the spec, or 0 if that is unknown. `meta.version` is negative
+ * while a change to the service is uncommitted.
+ */
 function sinceVersion({ meta, revision, scaling }: NormalizedService): number {
   const earlier = scaling?.revision === revision ? scaling.sinceVersion : 0;
   return earlier > 0 ? earlier : Math.max(0, meta.version);

@@ -23,7 +23,10 @@ import type { Traffic } from "./traffic.ts";
 const SURGE = 1.2;
 /** A surge is first measured only in part, so for this long after it any load above the target adds replicas. */
 const FOLLOW_UP_MS = 4_000;
-/** A reading with a smaller certain part has too few requests for a follow-up. */
+/**
+ * The share of a reading that must be certain for a follow-up. Below it, too few requests were counted to rule out
+ * chance.
+ */
 const FOLLOW_UP_CERTAINTY = 0.65;
 /** The time between two steps down, unless the scale-down delay is shorter. */
 const STEP_DOWN_MS = 60_000;
@@ -67,7 +70,7 @@ function up({ now, policy, replicas, service }: Situation, history: LoadHistory,
   const needed = Math.ceil(tasksFor(level));
   if (replicas >= policy.max)
     return { replicas, reason: `the load needs ${needed} replicas, but max is ${policy.max}` };
-  // While an update is held, added tasks have the earlier version.
+  // While an update is held, added tasks have the earlier version, so that version must allow several replicas too.
   const earlier = isUpdateHeld(service.updateStatus) ? workingSpecOf(service) : undefined;
   if (earlier !== undefined && unshareableVolumes(earlier).length > 0)
     return { replicas, reason: "not scaling up while tasks of the earlier version cannot share their volume" };
@@ -93,7 +96,10 @@ function down(situation: Situation, history: LoadHistory, load: Load): Decision 
   return step;
 }
 
-/** Scaling down keeps that replica, so it would remove serving ones instead, perhaps the last. */
+/**
+ * Whether the replica that has the service's data is not serving. Scaling down keeps that replica, so it would remove
+ * serving ones instead, perhaps the last.
+ */
 function isStoppedAtData({ service, view }: Situation): boolean {
   const tasks = view.tasks.byService(service.id).filter(({ desiredState }) => wantsToRun(desiredState));
   const kept = taskAtData(view, service, [...tasks.filter(isServing), ...tasks]);

@@ -101,7 +101,7 @@ export class Traffic {
   }
 }
 
-/** The clock may have been set back. */
+/** Compares in both directions, because the clock may have been set back. */
 function isRecent(atMs: UnixMs, now: UnixMs): boolean {
   return Math.abs(now - atMs) <= FRESH_MS;
 }

@@ -25,7 +25,8 @@ export class TaskUsage {
     const latest = new Map<string, Amounts>();
     for (const { cpus, memoryBytes, name } of tasks) {
       if (![cpus, memoryBytes].every((amount) => Number.isFinite(amount) && amount >= 0)) continue;
-      // A task and its replacement have the same name, and the one that is starting must not count.
+      // A task and its replacement have the same name. The one that is starting must not add replicas, so the lower
+      // amounts count.
       const other = latest.get(name) ?? { cpus, memoryBytes };
       latest.set(name, { cpus: Math.min(cpus, other.cpus), memoryBytes: Math.min(memoryBytes, other.memoryBytes) });
     }

@@ -50,7 +50,9 @@ const TOKEN = /^[\w-]{1,256}$/;
 
 export class AcmeClient implements AcmeSession {
   readonly #library: Library;
-  /** The package's errors omit the status, the type and the headers. */
+  /**
+   * The latest response. The package's errors omit the status, the type and the headers, so they are read from here.
+   */
   #last: AcmeResponse | undefined;
 
   constructor({ clock, http }: AcmeClientDeps, account: AcmeAccount, signal: AbortSignal) {

@@ -23,7 +23,7 @@ export async function checkDns(deps: DnsDeps, job: Job, { chainPem, failure }: C
   const { dnsWaits = 0, rejections = 0 } = failure ?? {};
   if ((isTrusted && rejections === 0) || dnsWaits >= DNS_WAITS_MAX) return;
   if ((await addressesOf(deps, job))?.length !== 0) return;
-  // The CA's own reason stays, in case it sees a record that the leader does not.
+  // If the CA has rejected an order, its message stays, because the CA may see a record that the leader does not.
   throw new AttemptFailed(rejections > 0 && failure !== undefined ? failure.message : noRecord(job.host), {
     kind: "dns",
   });

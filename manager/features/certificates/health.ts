@@ -32,7 +32,7 @@ export function nextTrouble(certificate: Certificate | undefined, now: UnixMs): 
   return certificate && [warningTime(certificate), certificate.expiresAtMs].find((atMs) => atMs > now);
 }
 
-/** Later than any renewal is due. */
+/** When the alert about the expiry begins. That is after any renewal is due, so a renewal on time raises none. */
 function warningTime({ expiresAtMs, issuedAtMs }: Certificate): UnixMs {
   return expiresAtMs - Math.min(WARNING_MS_MAX, Math.floor((expiresAtMs - issuedAtMs) / 6));
 }

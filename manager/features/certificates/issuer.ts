@@ -131,7 +131,8 @@ export class CertificateIssuer {
     const { retryAfterMs = 0, status = 0, type = "" } = error instanceof AcmeError ? error : {};
     const isLimited = type === "rateLimited" || status === 429;
     const isForgotten = type === "accountDoesNotExist";
-    // RFC 8555 has no error type for this. An account that the CA has revoked is not replaced.
+    // RFC 8555 has no error type for a deactivated account, so this matches the CA's text. An account that the CA has
+    // revoked does not match, and is not replaced.
     const isDeactivated = type === "unauthorized" && /account .*deactivated/i.test(error.message);
     // Let's Encrypt reports its own overload as a rate limit with status 503.
     const isRejected = (isLimited && status !== 503) || (isFinal(error) && !isForgotten);

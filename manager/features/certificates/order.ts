@@ -73,7 +73,8 @@ async function begin({ clock, store }: OrderDeps, job: Job, { issuerId, session 
   const { chainPem, host, origin } = job.current();
   const replacesPem = origin === currentOrigin(store.view(), job.source) ? chainPem : undefined;
   const order = await session.createOrder({ host, replacesPem }).catch((error: unknown) => {
-    // An order that a former leader did not commit may have claimed the replacement, or the account is new.
+    // The CA may reject `replaces`: an order that a former leader did not commit may already have claimed the
+    // replacement, or the account is new. The order is then created without it.
     if (replacesPem === undefined || !isFinal(error)) throw error;
     return session.createOrder({ host });
   });

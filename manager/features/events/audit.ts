@@ -24,7 +24,10 @@ const CONSEQUENCES: ReadonlySet<string> = new Set([
   ...["expiry", "maintenance", "image_check"],
 ]);
 
-/** These stand for a request that changed nothing else: a rebalance changes only tasks, a cancellation only a state. */
+/**
+ * If a request has no other event, one of these types is recorded in its place: a rebalance changes only tasks, and a
+ * cancellation only a state.
+ */
 const STAND_INS: ReadonlySet<string> = new Set(["task", "stack", "volume_job"]);
 
 /** A commit of a pass has an author only if it carries out an earlier request, which one of these records. */

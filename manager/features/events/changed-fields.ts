@@ -8,7 +8,7 @@ import { KINDS } from "../../persistence/store/kinds.ts";
 
 /** Maps whose keys are user-defined. */
 const MAP = /(labels|options|sysctls)$/i;
-/** A reason changes only with its text. */
+/** Fields that are not listed. `why` and `whyStopped` change only together with their message, which is listed. */
 const UNLISTED = /^meta$|\bwhy(Stopped)?$/;
 
 /**

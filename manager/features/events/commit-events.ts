@@ -1,5 +1,6 @@
 // Derives the events of one log entry: one per changed object, plus one for an update's state change, a scaling
-// decision, a task moving away from its data, or an election. Pure, so all managers report the same events, live or from history.
+// decision, a task moving away from its data, or an election. Pure, so all managers report the same events, live or
+// from history.
 
 import { isHidden } from "../../mechanisms/calls/redact.ts";
 import type { ClusterEvent } from "../../../proto/gen/events.ts";

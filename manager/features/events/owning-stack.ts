@@ -20,7 +20,10 @@ export function owningStack(view: ReadTx, object: NonNullable<StoreChange["objec
   return sole(view.services.byRouteHost(value.host).map(({ spec }) => spec.labels[STACK_LABEL]));
 }
 
-/** A job does not say whose pre-backup command it runs. The backup's state has the same error, and does. */
+/**
+ * Whether the job's error may quote an admin's command. A backup job does not say whose pre-backup command it runs, so
+ * any counts. A deployer still sees the error of their own in the backup's state, which does say so.
+ */
 function hasAdminCommand({ work }: VolumeJob): boolean {
   if (work?.$case === "restoreTest") return work.value.stack === "";
   return work?.$case === "backup" && work.value.preCommand !== undefined;

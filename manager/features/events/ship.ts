@@ -66,7 +66,7 @@ class EventShipper {
 
   async #read(last: ClusterEvent | undefined, signal: AbortSignal): Promise<void> {
     const { history, store } = this.#options;
-    // An index from before a restore now refers to a different entry.
+    // After a restore, an index from before it refers to a different entry, so reading then resumes by time instead.
     const isInLog = last !== undefined && last.index <= store.version && this.#atMs >= history.reach().fromMs;
     const from = isInLog ? { afterIndex: last.index - 1 } : { sinceMs: this.#atMs };
     for await (const commit of history.commits({ from, until: "never" }, signal)) {
@@ -90,7 +90,8 @@ class EventShipper {
       const append = async (): Promise<boolean> => {
         if (!isSame(await this.#newest(signal), this.#last)) return false;
         await redis.write(CLUSTER_EVENTS, records, signal);
-        // The first events may be older than the retention period.
+        // The first batch may be older than Redis's retention period and so not be stored. Redis is therefore asked
+        // what its last event is.
         this.#last = this.#last === undefined ? await this.#newest(signal) : events.at(-1);
         return true;
       };

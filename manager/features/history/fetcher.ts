@@ -45,8 +45,8 @@ export class Fetcher {
   }
 
   /**
-   * Whether a gap may be filled soon. The first round often runs before this manager has caught up, so two rounds
-   * count.
+   * Whether a gap may be filled soon. The first round often runs before this manager has caught up, so a gap counts as
+   * lasting only after two.
    */
   get isFetching(): boolean {
     return this.#rounds < 2 && (this.#sources?.().length ?? 0) > 0;

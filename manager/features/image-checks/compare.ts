@@ -120,7 +120,8 @@ function rightsFor({ store }: CompareDeps, { service, trusted, user }: Subject, 
   const [view, reference] = [store.view(), parseImageReference(tag)];
   if (user !== undefined) return imageRightsOf(store, user).registry(reference);
   return {
-    // A deployer may have chosen this registry, so their rule for local addresses holds whoever asks.
+    // A deployer may have chosen this registry, so it may be at a local address only if an admin trusts it, whoever
+    // asks for the check.
     isTrusted: cached(trusted, reference.domain, (registry) => trustsRegistry(view, { registry, ifUnused: false })),
     usesHostLogins: true,
     logins: credentialsForPull(view.registryCredentials.all(), { registry: reference.domain, serviceId: service.id }),

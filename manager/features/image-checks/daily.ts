@@ -1,5 +1,5 @@
-// Runs the daily image check on the leader. Its time and result are stored, so a new leader neither repeats the check nor
-// loses its alerts.
+// Runs the daily image check on the leader. Its time and result are stored, so a new leader neither repeats the check
+// nor loses its alerts.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
@@ -35,7 +35,7 @@ export function checkImagesDaily(deps: DailyCheckDeps, signal: AbortSignal): Pro
         if (last !== undefined)
           await store.update((tx) => tx.imageChecks.all().map(({ id }) => tx.imageChecks.remove(id)));
       }
-      // A much longer wait means that the clock was set back.
+      // A wait of two days or more means that the clock was set back, so the check runs at once.
       else if (waitMs > 0 && waitMs < 2 * EVERY_MS) loop.wakeWithin(waitMs);
       else await check(deps, last?.images ?? [], stop);
     } catch (error) {

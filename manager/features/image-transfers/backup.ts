@@ -41,7 +41,10 @@ const PROBLEMS_MAX = 8;
 /** How often the images are collected again because another one was deployed meanwhile. */
 const RETRIES_MAX = 2;
 
-/** The state that `use` saves before it first waits is the one that the warnings describe. */
+/**
+ * Exports the images and calls `use` with them. The warnings describe the state at the time of that call, so `use` must
+ * save the state before it first waits.
+ */
 export async function withBackupImages<T>(
   deps: BackupImagesDeps,
   { filesKey, open, previous, use }: ImagesRequest<T>,
@@ -57,7 +60,8 @@ export async function withBackupImages<T>(
   const copies = lastCopies(previous, unprovided);
   const unread = await loadLastCopies({ images: deps.exporter, open }, copies, signal);
   const spare = rollbackTargets(deps);
-  // Nobody can bring such an image back, so an alert for it would never end.
+  // An image that only a rollback needs is optional if no node and no earlier backup provides it. Nobody can bring it
+  // back, so an alert for it would never end.
   const isOptional = (digest: string): boolean =>
     spare.has(digest) &&
     deps.sources.locations.readyNodesWith(digest, "whole").length === 0 &&
@@ -136,7 +140,10 @@ function rollbackTargets({ store }: TransferDeps): ReadonlySet<string | undefine
   return new Set(needs.keys().filter((key) => needs.get(key)?.every(({ forRollback }) => forRollback)));
 }
 
-/** A leader that has only run an image lacks its other platforms. */
+/**
+ * The images that the leader must fetch first. One that it has only run lacks the other platforms, so it is included if
+ * a node needs one of those.
+ */
 async function lackedByLeader(deps: BackupImagesDeps, signal: AbortSignal): Promise<readonly BackupImage[]> {
   const images = localImages(deps);
   const isHeld = ({ digest }: BackupImage): boolean =>
@@ -235,7 +242,10 @@ function warningsOf(
   ];
 }
 
-/** Workers are not trusted to say which image a name stands for. */
+/**
+ * The local names that only workers have, of images without a digest. They cannot be backed up, because workers are not
+ * trusted to say which image a name stands for.
+ */
 function unpinnedImages({ sources, store }: TransferDeps): readonly string[] {
   const names = [...imageNeeds(store.view())]
     .filter(({ container }) => imageDigestOf(container) === undefined)

@@ -80,7 +80,7 @@ export class ImageCopier {
 
   #startCopies(): void {
     const { clock, random, sources } = this.#options;
-    // Unfinished attempts may belong to any service.
+    // Unfinished attempts may belong to any service, so while there are some, all services are checked.
     const scarce = this.#scarceImages(this.#attempts.size === 0 ? this.#serviceIds : undefined);
     this.#serviceIds = new Set();
     for (const digest of this.#attempts.keys()) if (!scarce.has(digest)) this.#attempts.delete(digest);

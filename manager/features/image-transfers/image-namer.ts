@@ -54,7 +54,10 @@ export class ImageNamer {
     });
   }
 
-  /** Runs beside `run`, whose transfers can be slow. The next leader would pass on an outdated name. */
+  /**
+   * Stores the names for the next leader. It runs beside `run`, whose transfers can be slow, because a leader that took
+   * over meanwhile would pass on an outdated name.
+   */
   async record(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
     for (;;) {

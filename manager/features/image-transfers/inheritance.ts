@@ -17,7 +17,7 @@ export interface Handover {
   readonly image: ImageOpen;
 }
 
-/** With two, the name also survives the loss of an heir that is the leader. */
+/** How many managers inherit a name. With two, it survives the loss of one of them even if that is the leader. */
 const HEIRS = 2;
 
 export class NameInheritance {

@@ -34,7 +34,8 @@ export function localNames(
     // The name is a registry's.
     if (exact === undefined && (need.container.localImage === undefined || known.some(({ isLocal }) => !isLocal)))
       return [];
-    // It may have been pushed since, and a local tag would then hide the registry's later releases.
+    // A name with a slash that nobody reports as local may have been pushed since, and a local tag would then hide the
+    // registry's later releases.
     if (known.length === 0 && tag.includes("/") && !sources.locations.isReportedAsLocal(digest)) return [];
     const stacks =
       exact?.stacks ?? (known[0] && narrowed(known[0].stacks, need.stack)) ?? claimedFor(store.view(), need, tag);

@@ -27,7 +27,10 @@ export function withStoppedMaintenance(view: ReadTx, error: string, sinceMs: Uni
     );
 }
 
-/** A confirmed node's order has no further effect, and lets it keep its previous package. */
+/**
+ * Withdraws the node's order, unless the node has confirmed its upgrade. That order has no further effect, and lets the
+ * node keep its previous package.
+ */
 export function withoutPendingOrder(node: NormalizedNode): NormalizedNode {
   const isConfirmed =
     node.hostOrder?.action === HostOrder_Action.CONFIRM && node.host?.progress === HostReport_Progress.CONFIRMED;

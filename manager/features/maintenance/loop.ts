@@ -96,7 +96,7 @@ export class MaintenanceLoop {
           .filter(
             ({ nodeIds, severity }) => severity === DoctorFinding_Severity.PROBLEM && nodeIds.includes(step.nodeId),
           )
-          // Clocks are compared with the leader's, which changes.
+          // Clock findings are ignored: clocks are compared with the leader's, and the leader changes during a run.
           .filter(({ kind }) => kind !== "clock")
           .map(({ kind, text }) => ({ key: `network/${kind}`, text }));
         this.#network = { key, atMs: clock.monotonicMs(), problems };
@@ -116,7 +116,7 @@ export class MaintenanceLoop {
     }
   }
 
-  /** A daemon that restarts again is measured again. */
+  /** The key of a step's measurements. It includes the session, so a daemon that restarts again is measured again. */
   #keyOf({ nodeId, sinceMs, state }: MaintenanceStep): string {
     return [nodeId, this.#deps.sessionIdOf(nodeId), state, sinceMs].join();
   }

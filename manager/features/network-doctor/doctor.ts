@@ -143,14 +143,15 @@ export class NetworkDoctor {
         sheet.ready = await link.ready();
         sheet.clockAheadMs = await link.clockAheadMs();
       });
-      // A router would answer for a host behind NAT.
+      // Other nodes probe the hosts that did not respond, except those behind NAT, whose NAT gateway would answer for
+      // them.
       const silent = sheets
         .filter((sheet) => sheet.silence !== "" && sheet.isBehindNat !== true)
         .slice(0, UNRESPONSIVE_PROBED_MAX);
       const hosts = [...new Set([...members.values(), ...silent.map(({ host }) => host)])];
       const plan = new Map(planPaths(sheets));
       await step((sheet, link) => {
-        // Transfers across NAT use the tunnel.
+        // Image transfers across NAT use the tunnel, so nodes behind NAT neither probe image servers nor are probed.
         const servers = present().filter(({ tunnel }) => tunnel?.entry?.behindNat !== true);
         const requested = [...hosts, ...(servers.includes(sheet) ? imageServersToProbe(servers, sheet) : [])];
         return probeFrom(sheet, link, { sheets, hosts: requested, peers: plan.get(sheet) ?? [] });

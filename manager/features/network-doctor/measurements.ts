@@ -99,7 +99,7 @@ function pathOf(from: MeasuredNode, to: MeasuredNode): MeasuredPath | undefined 
   const hasTunnel = from.ready?.tunnelAddr !== "" && to.ready?.tunnelAddr !== "";
   const hasWireguard = probe !== undefined && from.ready?.wireguard !== undefined && to.ready?.wireguard !== undefined;
   const tunnelAnswers = probe?.tunnelRttUs !== undefined;
-  // A node that died during the run dropped packets of every size.
+  // A node that died during the run dropped packets of every size, so sizes count only if it reported to the end.
   const sizes = to.heard === undefined ? undefined : probe;
   return {
     from,

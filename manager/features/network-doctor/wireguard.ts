@@ -65,7 +65,10 @@ function handshakeText({ paths }: PathGroup): string {
   return `the last handshake was ${humanDuration(Math.min(...ages)).toLowerCase()} ago`;
 }
 
-/** With ingress in the tunnel, its probes already report lost large packets. */
+/**
+ * Paths on which WireGuard connects but traffic is lost. If the ingress network is in the tunnel, its own probes
+ * already report lost large packets, so they are not reported again here.
+ */
 function broken(tried: readonly MeasuredPath[]): readonly DoctorFinding[] {
   const noIngress = tried.filter((path) => isEncrypted(path) && path.wireguard === true && path.tunnel === false);
   const narrow = tried.filter((path) => !isEncrypted(path) && path.wireguardFull === false);

@@ -53,7 +53,8 @@ export function runService(
     if (request.withVolumes) checkCopyChosen(tx, { job, service });
     const revision = { id: newId(deps.random), author: authorOf(tx, context, deps.leaderId), action: "create" };
     tx.services.create(addRevision(tx, job, revision));
-    // In any other state, a copy could serve other services during an upgrade from 0.4.0.
+    // The job gets copies of the service's registry credentials. They are stored as FAILED, because during an upgrade
+    // from 0.4.0, a copy in any other state could come to serve other services.
     const copy = { serviceId: jobId, deploymentId: "", state: CredentialState.FAILED };
     for (const login of tx.registryCredentials.byService(service.id))
       tx.registryCredentials.create({ ...login, ...copy, id: newId(deps.random) });

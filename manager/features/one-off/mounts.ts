@@ -50,7 +50,7 @@ export function runMounts(view: ReadTx, service: NormalizedService, withVolumes:
   const guarded = new Map(
     (withVolumes ? [] : exclusive).map((mount) => [mount, isReadable(view, { ...mount, source: sourceOf(mount) })]),
   );
-  // The job waits for these itself.
+  // The stack's stopping tasks do not count as writers, because the job waits until they have exited.
   const isStopping = ({ desiredState, serviceId, serviceLabels }: NormalizedTask): boolean =>
     serviceLabels[STACK_LABEL] === spec.labels[STACK_LABEL] &&
     (!wantsToRun(desiredState) || liveService(view, serviceId) === undefined);
@@ -90,7 +90,7 @@ export function checkCopyChosen(
   const task = nextTaskOf(job, 1);
   const written = job.spec.task.container.mounts.flatMap((mount) => (mount.readOnly ? [] : keysOf(mount, task)));
   const hasSeveral = (replicasOf(service.spec) ?? 0) > 1;
-  // Of these, only `awaitedData` includes a mount with the option per-node, which can have no home.
+  // A mount with the option per-node has no home, so `requirementsOf` leaves it out and only `awaitedData` finds it.
   for (const { copies, name } of (hasSeveral ? awaitedData : requirementsOf)(view, job, task)) {
     const local = copies.filter(({ shared }) => !shared);
     if (local.length < 2 || !written.includes(name)) continue;
@@ -107,7 +107,10 @@ export function checkCopyChosen(
   }
 }
 
-/** A second node corrupts a block device's file system even by reading it, and any plugin may attach one. */
+/**
+ * Whether the job may mount the volume read-only beside its writer. A second node corrupts a block device's file system
+ * even by reading it, and any plugin may attach one.
+ */
 function isReadable(view: ReadTx, mount: Mount): boolean {
   if (mount.type !== Mount_Type.VOLUME) return true;
   if (isPlugin(mount.volumeDriver) || isBlockDevice(mount.volumeOptions)) return false;

@@ -92,11 +92,11 @@ function containerOf(container: ContainerSpec, { mounts, request }: Run): EveryF
     user: user || container.user,
     tty,
     mounts,
-    // Other tasks can resolve a hostname.
+    // Other tasks can resolve a hostname, so the service's is not inherited.
     hostname: "",
     labels: stackLabelOf(container),
     healthcheck: { test: ["NONE"] },
-    // The output may be a database dump or a console session.
+    // The output is not logged, because it may be a database dump or a console session.
     logDriver: "none",
     logOptions: {},
     logConfig: undefined,

@@ -25,7 +25,10 @@ export interface CheckDeps extends ListAlertsDeps, NodeQueryDeps {
 
 /** The sources that need the nodes, by the first part of their IDs, and the command that runs each on its own. */
 const SOURCES = { network: "network doctor", host: "doctor", whatif: "whatif --each" } as const;
-/** Two in a row fit in CHECK_CLUSTER_TIMEOUT_MS. */
+/**
+ * The timeout of one source. The network check runs before the others, and both rounds must fit in
+ * CHECK_CLUSTER_TIMEOUT_MS.
+ */
 const SOURCE_MS = 80_000;
 const ORDER = [Risk_Severity.ERROR, Risk_Severity.UNKNOWN, Risk_Severity.WARNING];
 /** The least urgent are left out. */
@@ -67,7 +70,7 @@ export async function findRisks(deps: CheckDeps, signal: AbortSignal): Promise<r
   ];
   const rank = ({ accepted, severity }: Risk): number => (accepted ? ORDER.length : ORDER.indexOf(severity));
   const byId = new Map(all.map((risk) => [risk.id, risk]));
-  // A node may have gone down during the check.
+  // A node that went down during the check is reported both as down and as unchecked. Only the first is kept.
   for (const { id } of all) if (id.startsWith("node-down/")) byId.delete(id.replace("node-down/", "unchecked/node/"));
   return [...byId.values()]
     .map((risk) => ({ ...risk, accepted: isAccepted(view, risk.id) }))

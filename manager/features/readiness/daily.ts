@@ -1,4 +1,5 @@
-// Runs `doctor --cluster` daily. Its time and result are stored, so a new leader repeats neither the check nor its alerts.
+// Runs `doctor --cluster` daily. Its time and result are stored, so a new leader repeats neither the check nor its
+// alerts.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
@@ -37,7 +38,7 @@ export function checkClusterDaily(deps: CheckDeps & { readonly logger: Logger },
     const { daily, dueAtMs } = storedCheck(store.view());
     const waitMs = dueAtMs - clock.now();
     if (!daily || isInMaintenance()) return;
-    // A much longer wait means that the clock was set back.
+    // A wait of two days or more means that the clock was set back, so the check runs at once.
     if (waitMs > 0 && waitMs < 2 * EVERY_MS) {
       loop.wakeWithin(waitMs);
       return;

@@ -43,7 +43,10 @@ export function readinessHandlers(deps: CheckDeps): NonNullable<ControlDeps["rea
   };
 }
 
-/** Spares the operator a day's wait after a fix. */
+/**
+ * Removes the stored risks that this run no longer finds, so that their alerts resolve without waiting for the daily
+ * check.
+ */
 async function resolveAlerts(store: Store, found: readonly Risk[]): Promise<void> {
   if (!storedCheck(store.view()).risks.some((risk) => isGone(risk, found))) return;
   try {
@@ -51,7 +54,8 @@ async function resolveAlerts(store: Store, found: readonly Risk[]): Promise<void
       changeCheck(tx, { risks: storedCheck(tx).risks.filter((risk) => !isGone(risk, found)) }),
     );
   } catch (error) {
-    // The result matters most when the log cannot be written, and the daily check also resolves them.
+    // The caller still gets the result, which matters most when the log cannot be written. The next daily check
+    // resolves the alerts instead.
     if (!isSwarmError(error)) throw error;
   }
 }

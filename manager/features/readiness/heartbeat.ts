@@ -27,7 +27,8 @@ export function sendHeartbeats(deps: HeartbeatDeps, signal: AbortSignal): Promis
     if (url === "" || alerts === undefined) return;
     const nextMs = clock.monotonicMs() + EVERY_MS;
     try {
-      // A leader that was cut off does not know it yet.
+      // A leader that was cut off does not know it yet, so it confirms its quorum before it tells the monitor that all
+      // is well.
       await log.readBarrier(stop);
       const heartbeatError = await alerts.heartbeat({ caPem, url }, stop);
       await store.update((tx) => {

@@ -1,4 +1,5 @@
-// The risks that the nodes measure: each host's `doctor`, and `network doctor`. A node that is down has an alert instead.
+// The risks that the nodes measure: each host's `doctor`, and `network doctor`. A node that is down has an alert
+// instead.
 
 import { DoctorFinding_Severity, type NetworkDoctorResponse } from "../../../proto/gen/control.ts";
 import type { Risk } from "../../../proto/gen/readiness.ts";

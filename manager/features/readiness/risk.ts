@@ -21,7 +21,7 @@ export function named(names: readonly string[]): string {
 function builder(severity: Risk_Severity): Builder {
   const line = (text: string): string => truncate(sanitizeLine(text), TEXT_LENGTH_MAX).toWellFormed();
   return (id, { detail, remedy }) => ({
-    // It needs no quotes in a shell.
+    // Users pass the ID as an argument, so it has only characters that need no quotes in a shell.
     id: id
       .replaceAll(/[^\p{L}\p{N}_./:@+=-]/gu, "-")
       .slice(0, ID_LENGTH_MAX)

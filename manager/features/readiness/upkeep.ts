@@ -50,7 +50,8 @@ export function* nodeRisks(view: ReadTx, members: readonly MemberInfo[]): Genera
 
 export function* expiryRisks(view: ReadTx, now: UnixMs): Generator<Risk> {
   const expires = (atMs: UnixMs): string => `${atMs > now ? "expires" : "expired"} at ${printUtc(atMs)}`;
-  // Nodes renew their certificates while a fifth of the lifetime remains.
+  // Nodes renew their certificates while a fifth of the lifetime remains, so with less than a sixth left, renewal is
+  // late.
   const isDue = ({ expiresAtMs, lifetimeMs }: Readonly<Record<"expiresAtMs" | "lifetimeMs", number>>): boolean =>
     expiresAtMs > 0 && expiresAtMs - now < Math.min(NOTICE_MS, lifetimeMs / 6);
   for (const { credentials, spec, suspended } of view.users.all())

@@ -57,7 +57,7 @@ export async function planDrain(
     },
   }));
   const warnings = moveVolumes ? [] : drained.flatMap((node) => drainWarnings(view, node)).slice(0, WARNINGS_MAX);
-  // A plan shows these in its rows.
+  // Only a request for warnings gets these, because a full plan shows the stranded tasks in its rows.
   if (warningsOnly && !moveVolumes)
     warnings.push(...strandedWarnings(view, new Map(drained.map((node) => [node.id, node])), deps.clock.now()));
   if (warningsOnly || playOutDrain === undefined)

@@ -9,7 +9,10 @@ import { isServing } from "../../../proto/model/task/state.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 import { type DryRunOptions, HORIZON_MS, Simulation, isUpdating } from "./dry-run.ts";
 
-/** They replace no lost task, and their timers would use up the rounds before a long delay has passed. */
+/**
+ * These passes replace no lost task, and their timers would use up the simulation's rounds before a long delay has
+ * passed.
+ */
 const SKIPPED_PASSES = ["jobs", "autoscale", "replicas", "stacks", "prune", "certificates", "alerts", "announce"];
 
 /** Returns the state in which the cluster settles. The failed nodes must be down in `options.view`. */
@@ -33,7 +36,7 @@ export async function simulateOutage(
   return simulation.view;
 }
 
-/** An update ends with its current batch. The others would take several rounds each, in every scenario. */
+/** Holds an update after its current batch, because each further batch would take several rounds in every scenario. */
 function withHeldUpdate(service: NormalizedService): NormalizedService {
   const key = isRollback(service.updateStatus) ? "rollback" : "update";
   return { ...service, spec: { ...service.spec, [key]: { ...service.spec[key], delayMs: 2 * HORIZON_MS } } };

@@ -114,9 +114,10 @@ export class Simulation {
     this.#serviceIds = serviceIds;
     this.#faults = faults;
     this.#now = options.startAtMs ?? clock.now();
-    // A plan's state lacks the leases, so every volume would lose its protection.
+    // A plan does not copy the volumes' leases, so the failover pass would find every volume unprotected, and is
+    // skipped.
     const skipped = faults?.skippedPasses ?? ["failover"];
-    // A backup schedule always has a next run, so the simulation would never come to rest.
+    // Passes such as that for backups always have a next run, so with them the simulation would never come to rest.
     this.#passes = leaderPasses(() => newId(random)).filter(
       ({ name }) => !["backups", "restore tests", "expiry", "expired data", ...skipped].includes(name),
     );

@@ -70,7 +70,8 @@ function choose(backups: readonly StoredBackup[], ref: string): StoredBackup {
 }
 
 async function authenticate(chunks: readonly Uint8Array[], passphrase: string): Promise<BackupHeader> {
-  // decryptBackup would advise restoring it without a passphrase.
+  // Any node can upload an unencrypted backup. It is rejected here, because `decryptBackup` would advise restoring it
+  // without a passphrase.
   if (passphrase === "" || Buffer.concat(chunks, ENCRYPTED_BACKUP_HEADER.length).toString() !== ENCRYPTED_BACKUP_HEADER)
     throw invalid("it is not encrypted");
   return decodeBackup(decryptBackup(Readable.from(chunks), passphrase));

@@ -23,7 +23,8 @@ export function awaitPerNodeCopies(draft: Store): Promise<void> {
     );
     if (added.length === 0) return;
     const volumes = [...earlier, ...added].slice(0, VOLUMES_MAX);
-    // Restores from before the new start do not count, and it must not extend the time for inheriting labels.
+    // A new `startedAtMs` keeps earlier volume restores from counting for this wait. It would also reopen the period in
+    // which a new node inherits the labels of a lost one with its host name, so the lost nodes are forgotten.
     setRecovery(tx, { ...recovery, startedAtMs: tx.atMs, lostNodes: [], serviceIds: [], volumes });
   });
 }

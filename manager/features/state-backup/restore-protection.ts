@@ -33,7 +33,8 @@ export async function restoreProtection(
   });
   if (newer !== undefined) {
     if (newer.encryption !== undefined) await draft.update(keepEncryption(newer.encryption));
-    // A host that was away at the time of the backup may have missed a change that the backup has.
+    // A host that was away at the time of the backup may have missed a change that the backup has. What it knows may
+    // then only tighten the routes' protection, not replace it.
     const mayBeOlder = newer.changedAtMs <= backupAtMs && (former === undefined || isDown(former));
     for (const write of routeWrites(draft.view(), newer, mayBeOlder ? "narrow" : "replace")) await draft.update(write);
   }

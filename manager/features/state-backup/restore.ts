@@ -78,7 +78,7 @@ export async function restoreGroup(
     else tx.nodes.update(self);
   });
   await draft.update((tx) => {
-    // They may have been used or revoked since the backup.
+    // The backup's temporary join tokens may have been used or revoked since, so they are all revoked.
     for (const token of tx.joinTokens.all()) tx.joinTokens.update(revoked(token, "a restore from a backup"));
   });
   await forgetNodeKeys(draft, request.nodeId);
@@ -110,7 +110,10 @@ export async function restoreGroup(
   };
 }
 
-/** Nodes may have replaced their keys since the backup, and the cluster its root. */
+/**
+ * Nodes may have replaced their keys since the backup, and the cluster its root. So their recorded keys are dropped,
+ * and each may rejoin under its ID with a join token.
+ */
 async function forgetNodeKeys(draft: Store, ownId: string): Promise<void> {
   for (const node of draft.view().nodes.all())
     if (node.id !== ownId)

@@ -20,8 +20,9 @@ export async function suspendRestoredUsers(draft: Store): Promise<void> {
 }
 
 /**
- * For a forced new cluster: the entries that suspend users, revoke tokens and withdraw orders in a stopped log. They also
- * end the volumes' leases, because the log may lack that one was disarmed, or that its standby took over.
+ * For a forced new cluster: the entries that suspend users, revoke tokens and withdraw orders in a stopped log. They
+ * also end the volumes' leases, because the log may lack the entry that disarmed one, or that let its standby take
+ * over.
  */
 export async function revocationEntries(storage: LogStorage, atMs: UnixMs): Promise<readonly StoreChanges[]> {
   const store = new Store({ now: () => atMs });

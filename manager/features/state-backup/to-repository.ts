@@ -44,7 +44,8 @@ export async function backUpClusterState(
   if (passphrase === "" || repository === undefined)
     throw preconditionError(`destination ${name} has no passphrase: set it with 'tsswarm volume destination update'`);
   const self = store.view().nodes.get(deps.nodeId);
-  // It rarely changes, so the repository can deduplicate what it encrypts.
+  // The key is derived instead of random, so it rarely changes, and the repository can deduplicate the files that it
+  // encrypts.
   const filesKey = createHmac("sha256", cluster.rootCa.caKeyPem).update(`project files ${passphrase}`).digest("hex");
   const save = async ({ exported, missingImages, warnings }: IncludedImages): Promise<StateBackup> => {
     const header = {

@@ -35,7 +35,8 @@ export async function* capsules(
   const redis = request.running === true ? NO_REDIS : (deps.redis ?? NO_REDIS);
   const shown = new Set<string>();
   const max = request.withLog ? WITH_LOG_MAX : CAPSULES_MAX;
-  // Nodes also match the ref as an ID prefix, which the name of a service beats.
+  // Nodes also match the ref as an ID prefix. The name of a service takes precedence, so those matches are dropped
+  // here.
   const isName = view.services.get(request.service) === undefined && view.services.byName(request.service).length > 0;
   const selected = (message: CapsulesMessage): CapsulesMessage => ({
     ...message,

@@ -7,7 +7,7 @@ import { authorOf } from "../../mechanisms/calls/author.ts";
 import { checkList, checkNumber, fieldError } from "../../mechanisms/validation/fields.ts";
 import { type ExecDeps, checkedInput, enterTask, readOpen } from "./exec.ts";
 
-/** They all fit in the audit entry. */
+/** Few enough that the audit entry can list them all. */
 const PORTS_MAX = 64;
 const TEXT_LENGTH_MAX = 4_095;
 

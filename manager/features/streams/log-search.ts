@@ -1,4 +1,5 @@
-// Has the nodes search the logs of some tasks, and keeps the newest matches. Whatever was not searched causes a warning.
+// Has the nodes search the logs of some tasks, and keeps the newest matches. Whatever was not searched causes a
+// warning.
 
 import { plural, shortList, truncateLines } from "../../../proto/base/text.ts";
 import { printUtc } from "../../../proto/base/timestamp.ts";

@@ -61,7 +61,8 @@ async function selectAll(deps: SelectionDeps, request: LogsRequest, archived: Re
     await archived.reportLosses(listed[0].serviceName);
     return { now: () => [], includes: () => false, isOver: () => true, listed };
   }
-  // The tail applies per task, so the tails of a week's old tasks would bury the recent lines.
+  // A tail without a start time skips the tasks that only Redis knows. The tail applies per task, so those of a week's
+  // old tasks would bury the recent lines.
   if (wanted.archivedAs === undefined || (request.tail !== undefined && request.sinceMs === 0)) return wanted;
   await archived.reportLosses(wanted.archivedAs);
   return { ...wanted, listed: await archived.tasksOf(wanted.archivedAs) };

@@ -62,7 +62,8 @@ export function newestBackup(
   const ours = [...series].filter(([, [first]]) => first?.clusterId === clusterId);
   const having = (id: string | undefined): readonly ListedBackup[] | undefined =>
     series.values().find((backups) => backups.some((each) => each.id === id));
-  // Whoever restored the volume has chosen between the series that existed then.
+  // If the newest series began with a restore, whoever restored the volume has already chosen between the series that
+  // existed then, so it is the only candidate.
   const [first, ...others] = isRestored(ours[0]?.[0] ?? "") ? ours.slice(0, 1) : [...series];
   if (first === undefined) throw notFound(`volume ${volume} has no backups: "tsswarm volume backups" lists them all`);
   if (others.length > 0 && followsState !== true) {
@@ -74,7 +75,7 @@ export function newestBackup(
     having(copies[0]?.restoredFrom) ??
     having(lastBackupOf(view, volume)?.snapshotId) ??
     (ours[0] ?? first)[1];
-  // The volume may have been restored after the state was saved.
+  // The volume may have been restored after the state was saved. The series that this began is then the one in use.
   const later = ours.find(([origin]) => isRestored(origin) && origins.every((each) => isLater(origin, { than: each })));
   const chosen = followsState === true ? (later?.[1] ?? used) : first[1];
   const backup = chosen.find(({ isDamaged }) => !isDamaged);

@@ -38,7 +38,7 @@ export function relayImpact(
     return Impact.create({ ...subject, outcome: RECOVERS, detail: `${nodeNameOf(cut.nodes, next)} takes over` });
   return Impact.create({
     ...subject,
-    // A single node behind NAT connects to all the others itself.
+    // Only nodes that are both behind NAT need the relay, so a single such node loses no connection.
     outcome: clients.length > 1 ? LOST : DEGRADED,
     detail: `no node relays for ${nodeNames(cut, clients)} behind NAT`,
     remedy: hasQuorum ? 'add a relay with "tsswarm node update --relay NODE"' : "keep the quorum",

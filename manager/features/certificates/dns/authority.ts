@@ -1,5 +1,5 @@
-// Finds where a challenge's TXT record belongs, and which authoritative servers have it. A resolver is not queried for a
-// name that does not exist yet, because it would cache that, and the CA may use the same one.
+// Finds where a challenge's TXT record belongs, and which authoritative servers have it. A resolver is not queried for
+// a name that does not exist yet, because it would cache that, and the CA may use the same one.
 
 import { AttemptFailed } from "../job.ts";
 import type { Answer, Question } from "./query.ts";
@@ -21,14 +21,15 @@ export interface Location {
 const CNAMES_MAX = 8;
 const SERVERS_MAX = 13;
 const ADDRESSES_MAX = 4;
-/** The name reaches the user's script. */
+/** The name can come from a CNAME record and is passed to the user's script, so it may have only these characters. */
 const NAME = /^\w[\w.-]{0,252}$/;
 
 /** Follows delegation by CNAME or NS. Throws AttemptFailed. */
 export async function locate(query: Query, first: string): Promise<Location> {
   for (let name = first, hops = 0; hops <= CNAMES_MAX && NAME.test(name); hops += 1) {
     const servers = await enclosingServers(query, parentOf(name));
-    // A wildcard CNAME answers for every name that has no records, and is no delegation.
+    // A wildcard CNAME answers for every name that has no records, and is no delegation. It is recognized by also
+    // querying an unused name.
     const [alias, wildcard] = await Promise.all([
       aliasOf(query, { name, servers }),
       aliasOf(query, { name: `_tsswarm-unused.${parentOf(name)}`, servers }),

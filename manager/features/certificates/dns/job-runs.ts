@@ -78,7 +78,8 @@ export class DnsJobRuns {
         if (statuses.some(({ state }) => state === TaskState.COMPLETE)) return;
         const failure = statuses.find(({ state }) => state === TaskState.FAILED || state === TaskState.REJECTED);
         if (failure !== undefined) {
-          // The host's deployers see this error, and the job's own may quote its command. The task keeps the full text.
+          // The deployers who use the host see this error, and the task's own error may quote the job's command. So
+          // that is passed on only if viewers may see it. The task keeps the full text.
           const { shown, text } = errorOfTask(failure);
           throw shown === text
             ? failed(text, "service logs")
@@ -106,7 +107,7 @@ function nextRun(tx: WriteTx, service: NormalizedService, env: readonly string[]
   return { serviceId: id, iteration };
 }
 
-/** An empty run stops the task, whatever its restart policy. */
+/** Starts a run without a request, which stops the job's task whatever its restart policy. */
 function endRun(tx: WriteTx, run: Run): void {
   const service = serviceOf(tx, run);
   if (service !== undefined) nextRun(tx, service, []);

@@ -6,7 +6,7 @@ import { AttemptFailed, type Job, type JobDeps } from "../job.ts";
 import type { DnsJobRuns } from "./job-runs.ts";
 
 const RETRY_FIRST_MS = 60_000;
-/** They take about 17 hours. */
+/** The delay doubles each time, so the attempts take about 17 hours. */
 const ATTEMPTS_MAX = 11;
 
 /** The obsolete record whose removal is due first. */

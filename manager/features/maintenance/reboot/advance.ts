@@ -1,4 +1,5 @@
-// Advances a rolling reboot by one step. Invariant: at most one node is between its first switch and its recovery.
+// Advances a rolling reboot by one step. Before a node reboots, its volumes are switched: moved to their replicas.
+// Invariant: at most one node is between its first switch and its recovery.
 
 import { defined } from "../../../../proto/base/assert.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
@@ -42,7 +43,7 @@ export function advanceReboot(run: RebootRun): void {
   const { tx } = run;
   const { error, steps } = current(tx);
   const pending = steps.filter(({ state }) => state === Step.PENDING);
-  // An election may have changed the leader since the plan.
+  // The leader reboots last. An election may have changed the leader since the plan, so the stored order is not enough.
   const step =
     steps.find(({ state }) => state > Step.PENDING && state < Step.DONE) ??
     pending.find(({ nodeId }) => nodeId !== run.leaderId) ??

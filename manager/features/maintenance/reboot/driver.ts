@@ -1,5 +1,5 @@
-// Drives reboots on the leader. A prediction takes time, so it is computed between transactions, and used only while the
-// nodes and the affected tasks are as they were.
+// Drives reboots on the leader. A prediction takes time, so it is computed between transactions, and used only while
+// the nodes and the affected tasks are as they were.
 
 import { isMaintenanceActive, maintenanceOf } from "../../../../proto/model/maintenance/state.ts";
 import type { NormalizedNode } from "../../../../proto/model/objects.ts";

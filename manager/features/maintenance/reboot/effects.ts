@@ -59,7 +59,8 @@ export function effectsOf(
     const { detail, kind, objectId, outcome } = impact;
     const key = `${kind}/${objectId}`;
     if (CLUSTER_KINDS.has(kind)) return effect(`${kind}: ${detail}`, outcome === Impact_Outcome.LOST ? key : "");
-    // A service's own volume impact is about storage that the cluster does not manage, such as an NFS export of the node.
+    // A service's own volume impact is about storage that the cluster does not manage, such as an NFS export of the
+    // node.
     if (kind === "volume" && tx.services.get(objectId) !== undefined) return effect(`${impact.name}: ${detail}`, key);
     const service = kind === "service" ? tx.services.get(objectId) : undefined;
     const home = homesOf(tx, node, objectId).find((name) => !moving.has(name));
@@ -101,7 +102,8 @@ function outageOf(tx: ReadTx, { home, impact, node, service }: Affected): string
     return tasksSurviving < minAvailable ? `it falls below its --min-available of ${minAvailable}` : undefined;
   const linked = new Set([service, ...partnersOf(tx, service)].map(({ id }) => id));
   const tasks = tx.tasks.byNode(node.id).filter((task) => linked.has(task.serviceId) && isServing(task));
-  // The prediction follows the policy `empty`, which a reboot suspends.
+  // Under the volume policy `empty`, the prediction starts the task elsewhere without its data. A reboot suspends that
+  // policy, so any local data means an outage.
   const volume = home ?? tasks.flatMap((task) => dataOf(tx, task)).find((name) => !copyOn(tx, node, name).shared);
   if (volume !== undefined) return `${dataTitle(volume)} has no replica that can take over`;
   if (tasksAfter < Math.max(1, minAvailable)) return "no other node can take over";

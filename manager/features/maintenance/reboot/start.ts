@@ -76,8 +76,9 @@ export function openWindow(tx: WriteTx): { readonly opensAtMs: number } | undefi
 }
 
 /**
- * Starts at most one reboot per window, so that a flag that stays causes no loop. After a failure, an admin must start
- * the next one: otherwise a kernel that does not boot would cost a node in every window.
+ * Starts at most one reboot per window, so that a host that still reports `rebootRequired` afterwards causes no loop.
+ * After a failure, an admin must start the next one: otherwise a kernel that does not boot would cost a node in every
+ * window.
  */
 export function startScheduled(tx: WriteTx, deps: RebootDeps): void {
   const last = maintenanceOf(tx);
@@ -118,7 +119,10 @@ function selected(tx: ReadTx, { all, force, nodeRefs }: StartRebootRequest): rea
   });
 }
 
-/** Homes follow the nodes of their replicas, so that a volume rarely switches twice. Otherwise workers go first. */
+/**
+ * Orders the nodes. Those with volumes to switch come after the others, which have the replicas, so that a volume
+ * rarely switches twice. Within each group workers go first, and the leader is last of all.
+ */
 function stepsFor(tx: ReadTx, nodes: readonly NormalizedNode[], { leaderId }: RebootDeps): readonly MaintenanceStep[] {
   const rankOf = (node: NormalizedNode): number =>
     node.id === leaderId ? 4 : (switchesOn(tx, node).length > 0 ? 2 : 0) + Number(node.managerStatus !== undefined);

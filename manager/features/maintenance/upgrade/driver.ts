@@ -41,7 +41,8 @@ function noteFailure(tx: WriteTx, step: MaintenanceStep): void {
   const progress = progressOf(tx, node);
   if (node === undefined) setStep(tx, step, Step.SKIPPED, "it was removed from the cluster");
   else if (progress === Progress.FAILED || progress === Progress.ROLLED_BACK) {
-    // A node that timed out does not know what it lacked.
+    // A node that rolled back by its own timeout does not know which check it failed, so the step's last message is
+    // added.
     const lacking = progress === Progress.ROLLED_BACK && step.state === Step.VERIFYING ? step.message : "";
     fail(tx, step, [node.host?.error, lacking].filter(Boolean).join("; ") || "it rolled back");
   }

@@ -83,7 +83,10 @@ function install(run: Run, step: MaintenanceStep): void {
   if (blocker !== undefined) wait(run, step, blocker, timeoutMs);
 }
 
-/** A node may be missing because of the new version, on itself or on the leader. */
+/**
+ * Names a node that is not connected, for which the upgrade must wait. The cause may be the new version, on that node
+ * or on the leader.
+ */
 export function absentNode(run: Run): string | undefined {
   const absent = current(run.tx).steps.find(({ nodeId, state }) => state !== Step.SKIPPED && !isConnected(run, nodeId));
   return absent && `node ${absent.nodeName} is not connected`;

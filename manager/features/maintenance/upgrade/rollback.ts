@@ -65,7 +65,8 @@ function rollBackNode(run: Run, step: MaintenanceStep): void {
 
 function blockerOf(run: Run, { nodeId, state }: MaintenanceStep): string | undefined {
   if (state === Step.ROLLING_BACK) return "waiting for the previous version to start";
-  // An absent node would obey at any later time, perhaps while another one restarts. An unconfirmed one goes back anyway.
+  // A confirmed node that is not connected gets no order: it would obey whenever it returns, perhaps while another node
+  // restarts. An unconfirmed node rolls back by itself in any case.
   if (state === Step.DONE && !isConnected(run, nodeId)) return "it is not connected";
   return restartBlocker(run, nodeId);
 }

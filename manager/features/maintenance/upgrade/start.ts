@@ -22,7 +22,7 @@ import { busyReasons, checkNoMaintenance } from "../busy.ts";
 import { setMaintenance } from "../run.ts";
 import { packageName, firstOrder, runsVersion } from "./orders.ts";
 
-/** Every step is stored in the cluster's object. */
+/** Each node's step is stored in the cluster's object, so their number is limited. */
 export const NODES_MAX = 500;
 const PACKAGES_MAX = 32;
 const REASONS_MAX = 20;

@@ -29,11 +29,14 @@ export function steadyTasks(tx: WriteTx, nodeId: string, monitorMs: number): rea
     .map((task) => ({ id: task.id, slotKey: slotKey(task), specVersion: task.specVersion, restarts: task.restarts }));
 }
 
-/** Names a task that failed. One that completed, or that was stopped by a deploy, scaling or a drain, does not count. */
+/**
+ * Names a task that failed. One that completed, or that was stopped by a deploy, scaling or a drain, does not count.
+ */
 export function lostTask(view: ReadTx, baseline: NodeBaseline | undefined): string | undefined {
   for (const { id, restarts, slotKey: slot, specVersion } of baseline?.tasks ?? []) {
     const task = view.tasks.get(id);
-    // With a short task history, only its successor shows that it failed.
+    // With a short task history, a failed task may already be deleted. Then only its successor's restart count shows
+    // the failure.
     const witness =
       task ?? view.tasks.bySlot(slot).find((each) => each.specVersion === specVersion && each.restarts > restarts);
     if (witness === undefined || liveService(view, witness.serviceId)?.specVersion !== specVersion) continue;

@@ -23,7 +23,8 @@ export async function beginRecovery(
 ): Promise<void> {
   await draft.update((tx) => {
     for (const cluster of tx.clusters.all()) {
-      // A join can inherit labels, so only those who were given the new tokens may join.
+      // A new node inherits the labels of the lost node with its host name, and chooses that name itself. The join
+      // tokens are replaced, so that nobody can do that with an old one.
       const rootCa = rotateTokens(cluster.rootCa, ["worker", "manager"], random);
       tx.clusters.update({ ...cluster, rootCa, recovery: { ...recovery, startedAtMs: tx.atMs } });
     }
@@ -35,7 +36,8 @@ export async function beginRecovery(
     const readOnly = recovery.rehearsal || undefined;
     await draft.update((tx) => tx.backupDestinations.update({ ...destination, repository: { ...located, readOnly } }));
   }
-  // A state names the backup before its own. Images that cannot be loaded now must be looked for in this one.
+  // The saved state names the previous backup as its latest, because it was saved before its own existed. It now names
+  // the recovered backup, so that images that cannot be loaded yet are later looked for there.
   for (const state of draft.view().backupStates.byVolume(""))
     if (state.destinationId === destinationId)
       await draft.update((tx) => tx.backupStates.update({ ...state, snapshotId: recovery.backupId, missingImages }));
@@ -58,7 +60,10 @@ export function haltRecovery(draft: Store): Promise<void> {
   });
 }
 
-/** Their homes remain, which tell where data is missing. */
+/**
+ * Removes the backup's nodes and orphans their tasks. The records of their homes stay, because they tell where data is
+ * missing.
+ */
 async function removeLostNodes(draft: Store, ownId: string): Promise<void> {
   await removeAll(draft, "attachments");
   await removeAll(draft, "volumeJobs");

@@ -1,4 +1,5 @@
-// Points the backup's destination at the repository that the operator gave, which may be a copy or have new credentials.
+// Points the backup's destination at the repository that the operator gave, which may be a copy or have new
+// credentials.
 
 import { isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import type { BackupRepository } from "../../../../proto/gen/backup-specs.ts";

@@ -117,7 +117,10 @@ export async function planRecovery(
   };
 }
 
-/** Other destinations than the source may have been lost with the cluster. */
+/**
+ * Lists the backups of all destinations. Only the source must be readable, because the others may have been lost with
+ * the cluster.
+ */
 async function listAll(deps: PlanDeps, source: string, signal: AbortSignal): Promise<ListBackupsResponse> {
   const listing = await findBackups(deps, { destination: "", volume: undefined }, signal);
   const [backups, errors] = [[...listing.backups], [...listing.errors]];
@@ -134,7 +137,10 @@ async function listAll(deps: PlanDeps, source: string, signal: AbortSignal): Pro
   return { ...listing, backups, errors: [...new Set(errors)] };
 }
 
-/** One for each host name: the node that joined last. The backup may be from the middle of another recovery. */
+/**
+ * One for each host name: the node that joined last. The backup may be from the middle of another recovery, whose lost
+ * nodes are then included.
+ */
 function lostNodesOf(view: ReadTx): readonly LostNode[] {
   const earlier = isRecovering(view) ? (recoveryOf(view)?.lostNodes ?? []) : [];
   const nodes = view.nodes

@@ -21,7 +21,7 @@ import { becomes } from "../../../mechanisms/volumes/recovery/step.ts";
 import { affectsPlacement, nextTaskOf } from "../../../mechanisms/volumes/uses.ts";
 import type { FetchedState } from "../from-repository.ts";
 
-/** They are all stored in one object. */
+/** A recovery's volumes are all stored in the cluster's object, so their number is limited. */
 export const VOLUMES_MAX = 1_000;
 const NAMES_MAX = 10;
 
@@ -107,7 +107,10 @@ export function perNodeMountsOf(view: ReadTx, name: string): readonly Mount[] {
     );
 }
 
-/** For a volume without a copy. The backup may be from the middle of another recovery. */
+/**
+ * Whether a volume that has no copy in the backup's state is needed anyway: a service uses it, or the backup is from
+ * the middle of another recovery that still waited for it.
+ */
 function isNeeded(view: ReadTx, { hostname, name }: RecoveredVolume): boolean {
   const earlier = recoveryOf(view)?.volumes.filter(isAwaited) ?? [];
   if (earlier.some((each) => each.name === name && each.hostname === hostname)) return true;

@@ -60,7 +60,8 @@ async function applyRetention(
   const { repositories } = work;
   if ((await expiredIds(work, id)).length === 0) return;
   await exclusively(work, async (repository, signal) => {
-    // A backup that is damaged but not marked would displace a good one.
+    // Retention waits until all damage is known, because it would keep a damaged backup that is not marked in place of
+    // a good one.
     if (repository.damage?.isPartial === true)
       throw preconditionError(
         'no check has found out which backups are damaged: run "tsswarm volume destination check"',
@@ -88,7 +89,8 @@ async function expiredIds(work: Maintenance, stateId: string): Promise<readonly 
     const state = tx.backupStates.get(stateId);
     if (state === undefined) return [];
     if (state.needsListing) tx.backupStates.update(withListing(state, backups));
-    // Until a newer backup of the cluster's state is recorded, the images that it lacks are unknown.
+    // The last recorded backup of the cluster's state is kept even if a newer one is listed. Until that is recorded,
+    // the images that it lacks are unknown, and this one may have the last copy.
     const lastId = volume === "" ? state.snapshotId : "";
     return expiredBackups(withoutUncertain(tx, state, backups), { state, repository, nowMs: clock.now() })
       .filter((each) => each.id !== lastId && whySpared(tx, each) === undefined)

@@ -33,7 +33,8 @@ export async function* maintainDestination(
   if (repositoryActivity === undefined) throw preconditionError("this manager cannot use backup destinations");
   const destinationId = findDestination(store.view(), request.destination).id;
   const work = { store, clock, repositoryActivity, destinationId, repositories: repositoriesOf(deps), waitMs: WAIT_MS };
-  // After its first message, a stream is never repeated on another leader.
+  // This empty message keeps the work from running twice: after its first message, a stream is never repeated on
+  // another leader.
   yield MaintenanceProgress.create();
   using child = childSignal(parent);
   const reasons = new Queue<string>(UNREAD_MAX);

@@ -11,7 +11,8 @@ import { type Maintenance, destinationOf } from "./turns.ts";
 /** A schedule whose last backup a check finds lost has failed, until its next backup. */
 export async function correctLastBackups(work: Maintenance, after: "check" | "removal"): Promise<void> {
   const { destinationId, repositories, signal, store } = work;
-  // The listing may lack a backup that succeeds after this.
+  // The states are read before the listing, and one that has changed since is left alone, because the listing may lack
+  // a backup that succeeds in between.
   const states = store.view().backupStates.all();
   const { backups } = await repositories.list(repositoryOf(destinationOf(work)), undefined, signal);
   const byVolume = Map.groupBy(backups, ({ volume }) => volume);

@@ -10,7 +10,8 @@ export async function outcomeOf<T>(work: Promise<T>, signal: AbortSignal): Promi
   } catch (error) {
     signal.throwIfAborted();
     if (error instanceof AssertionError) throw error;
-    // A full disk on this manager must not stop it, and then every next leader.
+    // Any other error becomes a value too. If one such as a full disk stopped this manager, each next leader would
+    // repeat the work and could stop as well.
     return isSwarmError(error) ? error : new SwarmError("Internal", errorText(error), { cause: error });
   }
 }

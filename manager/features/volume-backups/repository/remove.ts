@@ -24,7 +24,7 @@ export async function removeBackups(
   const bad = refs.find((ref) => !/^[0-9a-f]{8,64}$/.test(ref));
   if (bad !== undefined)
     throw invalid(`invalid backup ${JSON.stringify(bad.slice(0, 64))}: use an ID that "tsswarm volume backups" lists`);
-  // An attempt that a restore interrupts may already have removed some.
+  // The IDs are resolved only once, because an attempt that a restore interrupts may already have removed some.
   let ids: ReadonlySet<string> | undefined;
   return exclusively(work, async (repository, signal) => {
     const { backups } = await repositories.list(repository, undefined, signal);
@@ -82,7 +82,10 @@ function checkNoneIsLast(backups: readonly StoredBackup[], ids: ReadonlySet<stri
   }
 }
 
-/** Returns how many locks it removed. A prune would delete the data of a backup that has lost its lock. */
+/**
+ * Returns how many locks it removed. It rejects `force` during a backup, because a prune would delete the data of a
+ * backup that has lost its lock.
+ */
 export function removeLocks(work: Maintenance, { force }: { readonly force: boolean }): Promise<number> {
   const { repositoryActivity, destinationId, repositories, store } = work;
   return inTurn(work, (repository, signal) => {
