@@ -32,7 +32,8 @@ export function authorizeControl(control: ClusterControl, deps: ControlDeps & Ad
     const user = authorized();
     const context = { ...call.context, user };
     if (limitedUser(context) === undefined) return invoke(control, { ...call, context });
-    // Admitting an image can take minutes, in which the user may lose their rights.
+    // Admitting an image can take minutes, in which the user may lose their rights, so they are authorized again after
+    // it.
     const own = intercept(ControlService, (admitted) => invoke(deployerControl(deps, authorized()), admitted));
     const scope = scopeOf(deps.store.view(), user);
     if (scope === undefined) return invoke(restrictReads(control, deps, user), { ...call, context });

@@ -13,7 +13,9 @@ export interface OperationDeps {
   readonly store: { view(): ReadTx };
 }
 
-/** A cancellation is the feature's own call on `control`, so it needs the same permission and passes the same checks. */
+/**
+ * A cancellation is the feature's own call on `control`, so it needs the same permission and passes the same checks.
+ */
 export function operationHandlers(
   { operations, store }: OperationDeps,
   control: () => ClusterControl,

@@ -12,7 +12,8 @@ export function checkBackupSchedules({ schedules }: BackupSchedules, { before, r
   for (const schedule of schedules) {
     if (backupSchedulesOf(before ?? {}).some((had) => equalValues(had, schedule))) continue;
     const name = withServiceName({ text: schedule.volume, service: spec.name });
-    // The mount of a granted volume names no stack, so the node would not check its label.
+    // A granted volume is rejected too. Its mount names no stack, so the node would not check whose label the volume
+    // has.
     const isLent = isGranted(review.user, { kind: "volume", value: schedule.volume });
     if (isLent || review.names.stackOf(name) === undefined)
       review.adminOnly(`scheduling backups of volume ${schedule.volume}, which is not a volume of the stack,`);

@@ -54,7 +54,8 @@ function accessOf(deps: BackupDeps, user: NormalizedUser): BackupAccess {
   const requireVolume = (view: ReadTx, volume: string, label?: string): string => {
     const reported = view.volumes.byName(volume).find((copy) => ownsStack(user, copy.stack))?.stack;
     const stack = new StackNames(view, user).stackOf(volume, reported ?? label);
-    // The node would reject the job, but its failure would count against the owner's backups.
+    // Another stack's volume is rejected here already. The node would reject the job too, but that failure would count
+    // against the owner's backups.
     const copies = currentCopies(view, volume);
     const isForeign =
       copies.length > 0 && copies.every((copy) => copy.stack !== undefined && !ownsStack(user, copy.stack));
@@ -74,7 +75,7 @@ function accessOf(deps: BackupDeps, user: NormalizedUser): BackupAccess {
     requireVolume,
     requireCancel: (view, restore) => {
       if (currentCopies(view, restore.volume).length > 0) return;
-      // Until the volume exists, only the download has its label.
+      // Until the volume exists, only the labels in its download job show which stack it is for.
       const work = jobOf(view, restore, "restore")?.work;
       if (work?.$case === "restore" && ownsStack(user, work.value.labels[STACK_LABEL])) return;
       throw denied(
@@ -112,7 +113,8 @@ function accessOf(deps: BackupDeps, user: NormalizedUser): BackupAccess {
           user,
           `may not restore volume ${volume}, which service ${other} uses: that requires the admin role`,
         );
-      // Only the restore's own node checks the label of the copy that is replaced.
+      // A restore onto another node gives up the current copy. Only the restore's own node checks labels, so nobody
+      // would check that this copy is the user's.
       const abandoned = abandonedCopy(view, restore);
       if (abandoned !== undefined)
         throw denied(

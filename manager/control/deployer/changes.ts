@@ -59,8 +59,8 @@ export function checkService(review: Review, change: SpecChange, planned: ReadTx
 }
 
 /**
- * A form can make Docker's API return any spec, which an admin's `docker service update` would then send back and
- * store. A deployer can only keep one that an admin stored.
+ * `dockerForm` changes what Docker's API returns for a service. A crafted one could make it return any spec, which an
+ * admin's `docker service update` would then send back and store. A deployer can only keep one that an admin stored.
  */
 function checkDockerForm(review: Review, { dockerForm, name }: NormalizedServiceSpec): void {
   if (dockerForm === undefined) return;
@@ -82,7 +82,7 @@ export function checkTaskAccess(review: Review, spec: NormalizedServiceSpec, pla
     );
 }
 
-/** Every stack's certificates depend on that job. */
+/** Only admins may change or enter the cluster's DNS job, because every stack's certificates depend on it. */
 function checkNotDnsJob(review: Review, { name }: NormalizedServiceSpec): void {
   if (isDnsJob(review.view.clusters.all()[0]?.spec.acme, name))
     review.adminOnly("it is the cluster's DNS job, so this");

@@ -1,5 +1,5 @@
-// Completes a deployer's service spec with the settings that confine it, so that ordinary files need no changes. This is
-// a convenience: the allow-list rejects a spec that lacks them.
+// Completes a deployer's service spec with the settings that confine it, so that ordinary files need no changes. This
+// is a convenience: the allow-list rejects a spec that lacks them.
 
 import { unlessInvalid } from "../../../proto/base/errors.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
@@ -50,13 +50,14 @@ export function confine(sent: ServiceSpec | undefined, confinement: Confinement)
   const needsConstraint = user.spec.limits.excludeManagers && unlessInvalid(() => avoidsManagers(spec.task)) === false;
   const constraints = needsConstraint ? [...placement.constraints, NOT_ON_MANAGERS] : placement.constraints;
   const warnings: WarningText[] = [];
-  // Stack files make a service's key an alias on every network. On a shared one, "db" could be another stack's.
-  // `tsswarm up` does the same with its container_name.
+  // Stack files make a service's key an alias on every network, and `tsswarm up` does the same with its container_name.
+  // On a shared network, a name such as "db" could be another stack's, so these aliases are dropped there.
   const isAutomatic = (alias: string): boolean =>
     alias === serviceKeyOf(spec) || (spec.task.discovery !== undefined && !alias.startsWith(`${stackOf(spec) ?? ""}_`));
   const networks = spec.task.networks.map((attachment) => {
     const network = view.networks.get(attachment.target) ?? view.networks.byName(attachment.target)[0];
-    // Validation would advise --userns host, which only admins may set.
+    // The host's network conflicts with a user namespace. It is rejected here, because validation would advise --userns
+    // host, which only admins may set.
     if (network?.spec.driver === HOST_DRIVER && user.spec.limits.requireUserns)
       throw denied(
         user,

@@ -17,7 +17,7 @@ import { readsLabels } from "../../lifecycle/users/stack-names.ts";
 import { type Rules, type ServiceScope, applyRules, each, fields } from "./rules.ts";
 import { declaredMounts } from "../../../proto/model/volume/anonymous.ts";
 
-/** The others write to the host's journal or connect from the host. */
+/** The log drivers that a deployer may use. The others write to the host's journal or connect from the host. */
 const LOG_DRIVERS: readonly string[] = ["", "json-file", "local", "none", REDIS_DRIVER];
 const LOG_OPTIONS: readonly string[] = [
   "max-size",
@@ -62,7 +62,8 @@ export const CONTAINER_RULES: Rules<ContainerSpec> = {
   groups: "any",
   tty: "any",
   readOnly: "any",
-  // Only the managers name anonymous volumes, whatever a request says.
+  // Only the managers name anonymous volumes, whatever a request says, so the mounts are checked as the user wrote
+  // them.
   mounts: (mounts, scope) => each(checkMount)(declaredMounts(mounts), scope),
   stopSignal: "any",
   stopGraceMs: "any",
@@ -115,7 +116,7 @@ export const CONTAINER_RULES: Rules<ContainerSpec> = {
   },
 };
 
-/** Files often drop all capabilities and add back a few of the defaults. */
+/** Adding one of the default capabilities needs no grant, because files often drop all and add back a few of those. */
 function checkCapability(text: string, { review }: ServiceScope): void {
   const value = capabilityName(text) ?? text;
   if (!DEFAULT_CAPABILITIES.includes(`CAP_${value}`))

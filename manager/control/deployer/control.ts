@@ -153,8 +153,8 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
 }
 
 /**
- * Lets a deployer cancel the growths and conversions that only their own services request, because cancelling rolls those services
- * back. `deps.store` is unguarded, because the user is checked in the transaction.
+ * Lets a deployer cancel the growths and conversions that only their own services request, because cancelling rolls
+ * those services back. `deps.store` is unguarded, because the user is checked in the transaction.
  */
 function cancelOwnGrowth(deps: ControlDeps, user: NormalizedUser): ClusterControl["cancelVolumeOperation"] {
   const admitGrowth = (view: ReadTx, home: NormalizedVolumeCopy): void => {

@@ -27,7 +27,9 @@ import { type SpecChange, isReduction, peakExtraTasks } from "./service-change.t
 
 /** Nodes round a smaller limit up to the kernel's minimum quota. */
 const NANO_CPUS_MIN = 10_000_000;
-/** A task keeps running for that long after it has left the totals. */
+/**
+ * A stopping task no longer counts toward the totals, but runs until its grace period ends, so that period is limited.
+ */
 const STOP_GRACE_MINUTES_MAX = 10;
 
 interface Measure {
@@ -37,7 +39,10 @@ interface Measure {
   readonly print: (amount: number) => string;
 }
 
-/** A reservation also keeps resources from other stacks. */
+/**
+ * A task counts with the larger of its limit and its reservation, because a reservation also keeps resources from other
+ * stacks.
+ */
 const MEASURES: readonly Measure[] = [
   { key: "replicas", noun: "replicas", perTask: () => 1, print: String },
   {
@@ -109,7 +114,8 @@ export function checkTotals(review: Review, changes: readonly SpecChange[]): voi
       continue;
     const changed = new Set(changes.map(({ after, before }) => (after ?? before)?.name));
     const others = sum([...currentUse(review, measure)].map(([name, amount]) => (changed.has(name) ? 0 : amount)));
-    // A deploy can fail before it shrinks a service, so promises to shrink do not excuse a total that is over the limit.
+    // A deploy can fail before it shrinks a service, so promises to shrink do not excuse a total that is over the
+    // limit.
     const total = others + Math.max(sum(changes.map(useAfter)), sum(changes.map(useUndone)));
     if (total > limit)
       review.reject(
@@ -122,7 +128,10 @@ export function taskTotals(review: Review): Partial<Record<Measure["key"], numbe
   return Object.fromEntries(MEASURES.map((measure) => [measure.key, sum([...currentUse(review, measure).values()])]));
 }
 
-/** They are not part of the total, so that a service at the limit can be updated. */
+/**
+ * What the user's stopping tasks use. It has its own check instead of being part of the total, so that a service at the
+ * limit can be updated.
+ */
 function stoppingUse(review: Review, { perTask }: Measure): number {
   const { view } = review;
   const stopping = view.tasks

@@ -108,7 +108,8 @@ function checkVolume(mount: Mount, { before, review, spec }: ServiceScope): void
   if (source === "" || isGranted(review.user, grant)) return;
   const name = withServiceName({ text: source, service: spec.name });
   const stack = volumeStack ?? stackOfVolume(review.names, mount, spec.name);
-  // Without `volumeStack`, the node checks nothing, so an admin must have declared it as a plain volume of the stack.
+  // Without `volumeStack`, the node does not check the volume's owner. Such a mount may only be kept, and only if an
+  // admin declared it as a plain volume of the stack.
   const isDeclared = (had: Mount): boolean => had.volumeLabels[STACK_LABEL] === stack && hasPlainStorage(had);
   const isKept =
     earlier.length > 0 &&

@@ -47,7 +47,7 @@ export const NETWORK_RULES: Rules<NetworkSpec, Scope> = {
   ipamOptions: fields<IpamOptions, Scope>({ values: "any" }),
 };
 
-/** Any other subnet could hide addresses that the nodes or other stacks need. */
+/** A subnet must fit an address pool, because any other could hide addresses that the nodes or other stacks need. */
 function checkSubnet(subnet: string, { review }: Scope): void {
   const range = parseCidr(subnet);
   const pools = poolsOf(review.view);

@@ -42,7 +42,7 @@ const ROUTE_RULES: Rules<RouteConfig> = {
     compress: "any",
     rateLimit: "any",
     bodyBytesMax: "any",
-    // They could as well end the protection, and the port itself needs a grant.
+    // This needs no grant: the deployer could as well remove the route's protection, and the port itself needs one.
     alsoPublished: "any",
     basicAuthSecret: usable("secret"),
     errorPageConfig: usable("config"),
@@ -83,7 +83,10 @@ function checkHosts(review: Review, { hosts, path, tls }: RouteConfig): void {
     else review.requireGrant(`the route ${host}${path}`, { kind: "host", value: `${host}${path}` });
 }
 
-/** Routers call the service without the guards of its own route, and pass its denials on to the client. */
+/**
+ * A forward-auth service must be the user's own or granted, because routers call it without the protection of its own
+ * route, and pass its denials on to the client.
+ */
 function checkAuthService(name: string, { planned, review, stack }: ServiceScope): void {
   const service = liveServiceNamed(review.view, name) ?? liveServiceNamed(planned, name);
   if (service === undefined ? review.names.problem({ name, stack }) === undefined : review.owns(service.spec)) return;

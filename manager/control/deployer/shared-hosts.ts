@@ -46,7 +46,8 @@ export function checkSharedHost(review: Review, site: Site): void {
     if (!isSame && !isAbove) continue;
     const takesRequests = covers(other.route, route) || (isAbove && matchesPath(route, other.route.path || "/"));
     const takesMore = ownDepth < 0 || (isSame && takesRequests && other.route.path.length > ownDepth);
-    // The grant of a wildcard is also its name, so only one with the path shows intent.
+    // A grant such as host=*.example.com also spells the name of the wildcard route, so it does not show that an admin
+    // meant to share that route. Only a grant of exactly this host and path does.
     if (takesRequests && (hasLogin(other.route) || (takesMore && host.startsWith("*"))))
       requireExact(review, other, site);
     else if (takesMore && !(isAbove && isFallback(review, other)))
@@ -81,7 +82,10 @@ function covers(route: RouteConfig, { path }: Pick<RouteConfig, "path">): boolea
   return route.options?.exact !== true && matchesPath(route, path);
 }
 
-/** An admin who serves a wildcard outside any stack, and grants that wildcard, offers the names in it. */
+/**
+ * Whether the site is only a fallback: an admin who serves a wildcard outside any stack, and grants that wildcard,
+ * means the deployer to take names under it.
+ */
 function isFallback({ user }: Review, { host, service }: Site): boolean {
   return (service && stackOf(service)) === undefined && user.spec.allow.includes(`host=${host}`);
 }

@@ -75,12 +75,18 @@ export async function* deployOwnStack(
     yield { ...response, warnings: [...warnings.splice(0).slice(0, WARNINGS_MAX), ...response.warnings] };
 }
 
-/** Such a service skips the checks of shared data, and reaches metadata services without a grant. */
+/**
+ * Only admins may mark a service as moved from Docker, because it then skips the checks of shared data, and reaches
+ * metadata services without a grant.
+ */
 export function checkNotFromDocker(user: NormalizedUser, isFromDocker: boolean | undefined): void {
   if (isFromDocker === true) throw denied(user, "may not move services from Docker: that requires the admin role");
 }
 
-/** Planning compares contents, so it would tell whether a guess at another stack's secret is right. */
+/**
+ * Rejects another stack's secrets and configs before planning. Planning compares contents, so it would tell whether a
+ * guess at such a secret is right.
+ */
 function checkDeclaredFiles(review: Review, stack: StackSpec): void {
   for (const noun of FILE_KIND_NAMES)
     for (const { name } of stack[`${noun}s`])

@@ -10,7 +10,7 @@ import { peakTasks } from "./limits.ts";
 import type { Review } from "./review.ts";
 import type { SpecChange } from "./service-change.ts";
 
-/** With five tasks of history per slot, it still fits in a snapshot. */
+/** The limit per user. With five tasks of history per slot, that much still fits in a snapshot. */
 const BYTES_MAX = 128 * 1_048_576;
 const TASK_BYTES = 1_024;
 

@@ -29,7 +29,10 @@ export function checkExec(review: Review, task: NormalizedTask, { kind }: Stream
   review.finish(`enter task ${taskName(task)}`);
 }
 
-/** The kernel charges a file in a tmpfs to its writer, which for `cp` is the daemon and not the task. */
+/**
+ * The kernel charges a file in a tmpfs to its writer, which for `cp` is the daemon and not the task. So `cp` could get
+ * around the memory limit, unless all the task's tmpfs mounts fit within it.
+ */
 function checkTmpfs(review: Review, { spec: { container, limits } }: NormalizedTask): void {
   if (review.user.spec.limits.memoryBytes === undefined) return;
   let bytes = container.shmBytes;

@@ -13,7 +13,8 @@ export function withHiddenNames(scope: Scope, call: ControlCall, serve: (call: C
   async function* requests(): AsyncGenerator {
     let isFirst = true;
     for await (const request of call.input as AsyncIterable<unknown>) {
-      // Only a stack comes in parts. The other streams have no end, and name their subject first.
+      // The hider keeps each request that it notes. Only a stack comes in parts. The other streams have no end and name
+      // their subject first, so only that message is noted.
       if (isFirst || call.name === "deployStack") hider.noteRequest(request);
       isFirst = false;
       yield request;

@@ -21,7 +21,10 @@ const TEXTS: ReadonlySet<string> = new Set(
   routes scaling shown subject summary text volumes waiting waitingFor warning warnings`.split(/\s+/),
 );
 const SERVICE_NAMES: ReadonlySet<string> = new Set(["homeOf", "service", "services", "users"]);
-/** Users choose the keys of maps, and clients write specifications back. */
+/**
+ * Fields that are never rewritten: in a map, a user's key could look like one of the fields above, and clients write
+ * specifications back.
+ */
 const VERBATIM = /spec|labels|options|variables|sysctls/i;
 
 export class NameHider {

@@ -1,5 +1,5 @@
-// The reads of the cluster API for a user with stacks. Every handler gets the scoped state, so a new one is limited too.
-// Those listed here also use what the nodes or the leader report, or need the whole state for a correct answer.
+// The reads of the cluster API for a user with stacks. Every handler gets the scoped state, so a new one is limited
+// too. Those listed here also use what the nodes or the leader report, or need the whole state for a correct answer.
 
 import type { ActiveAlert } from "../../../proto/gen/alerts.ts";
 import type { RefRequest } from "../../../proto/gen/control.ts";

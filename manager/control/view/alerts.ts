@@ -1,5 +1,5 @@
-// What viewers and deployers see of alerts and image checks. A reason that can quote an error is shown only to those who
-// see that error on its object.
+// What viewers and deployers see of alerts and image checks. A reason that can quote an error is shown only to those
+// who see that error on its object.
 
 import { defined } from "../../../proto/base/assert.ts";
 import { equalValues } from "../../../proto/base/equal.ts";

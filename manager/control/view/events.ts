@@ -1,5 +1,6 @@
-// What viewers and deployers get of events. It works on finished events, because old ones come from Redis. Types and
-// attributes that are not listed here are for admins, and for the deployers of the event's stack.
+// What viewers and deployers get of events. It masks the events instead of the objects behind them, because old events
+// come from Redis. Types and attributes that are not listed here are for admins, and for the deployers of the event's
+// stack.
 
 import type { ClusterEvent } from "../../../proto/gen/events.ts";
 import { TaskStatus } from "../../../proto/gen/objects.ts";

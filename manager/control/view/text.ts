@@ -1,5 +1,5 @@
-// What viewers see of error messages, which can quote commands, options and the output of containers. The reason beside a
-// message says what is safe to show, and anything else is hidden.
+// What viewers see of error messages, which can quote commands, options and the output of containers. The reason beside
+// a message says what is safe to show, and anything else is hidden.
 
 import type { TaskStatus } from "../../../proto/gen/objects.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";

@@ -108,7 +108,8 @@ async function readOthers(
     const unlisted = states.map(
       ({ manual, snapshotId }) => Number(Boolean(manual?.stack)) + Number(!seen.has(snapshotId)),
     );
-    // A stack that was removed and is deployed again resumes its schedules.
+    // A stack that was removed and is deployed again resumes its schedules, so their earlier backups must not count
+    // twice.
     const resumed = stored.filter(
       ({ isManual, series, stack }) =>
         !isManual && origins.has(series) && created.some((spec) => stackOf(spec) === stack),

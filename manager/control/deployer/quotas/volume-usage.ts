@@ -72,7 +72,7 @@ function bytesOf(copies: readonly NormalizedVolumeCopy[], demands: readonly Dema
   const disks = copies.flatMap(({ disk }) => disk ?? []);
   const primaries = copies.filter(isPrimary);
   const nodes = new Set(primaries.map(({ nodeId }) => nodeId));
-  // No node meets their constraints yet.
+  // Counts the copies for which no node meets the constraints yet.
   let unplaced = 0;
   for (const { count, nodeIds } of demands.toSorted((a, b) => a.nodeIds.length - b.nodeIds.length)) {
     const preferred = nodeIds.toSorted((a, b) => Number(nodes.has(b)) - Number(nodes.has(a)));
@@ -80,7 +80,8 @@ function bytesOf(copies: readonly NormalizedVolumeCopy[], demands: readonly Dema
     unplaced = Math.max(unplaced, count - nodeIds.length);
   }
   const homes = Math.max(nodes.size, unplaced);
-  // A volume returns to the replicas that it was created with once no service uses it.
+  // The largest of the stored and requested values counts, because once no service uses a volume, it returns to the
+  // replicas that it was created with.
   const most = (key: "capacityBytes" | "replicas"): number =>
     [...disks, ...demands].reduce((max, each) => Math.max(max, each[key]), 0);
   return most("capacityBytes") * Math.max(homes * most("replicas"), homes + copies.length - primaries.length);
