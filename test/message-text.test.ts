@@ -18,7 +18,7 @@ const FOREIGN: Readonly<Record<string, string>> = {
   "deploy/client/errors.ts": "Node",
   "deploy/client/small-files.ts": "Node",
   "deploy/daemon/http/server/body.ts": "JSON.parse",
-  "deploy/docker/compose/text/batches.ts": "yaml",
+  "deploy/docker/compose/text/syntax.ts": "yaml",
   "deploy/docker/credentials/config-file.ts": "JSON.parse",
   "manager/mechanisms/ca/supplied-root.ts": "Node",
   "manager/mechanisms/routing/certificates/bundle.ts": "OpenSSL",

@@ -2,17 +2,24 @@
 // differ from an absent key. In the Compose dialect, $ is printed as $$ so that the output can be read again, as
 // Compose does.
 
-import { Scalar } from "yaml";
+import { Scalar, stringify } from "yaml";
 import { isObject } from "../../../proto/base/json.ts";
 import type { Project } from "./load.ts";
 import { type Named, ORIGIN, mapNamed } from "./location.ts";
 import type { ReadContext } from "./read-context.ts";
 import { SERVICE_KEYS } from "./schema/service.ts";
 import { plainScalar } from "./text/scalar.ts";
-import { blockYaml } from "./text/stringify.ts";
 import type { Service } from "./types.ts";
 
 const TOP_KEYS = ["version", "name", "services", "networks", "volumes", "secrets", "configs"];
+
+const YAML_OPTIONS = {
+  compat: "yaml-1.1",
+  lineWidth: 0,
+  aliasDuplicateObjects: false,
+  blockQuote: "literal",
+  doubleQuotedAsJSON: true,
+} as const;
 
 /** Path suffixes at which empty values are printed too. */
 const ALWAYS = new RegExp(
@@ -37,7 +44,8 @@ export function printProject({ model, reading }: Project): string {
   const services = mapNamed(model.services, (service: Service) =>
     inOrder({ ...service, env_file: service.env_file?.map(({ path }) => path) }, SERVICE_KEYS),
   );
-  return reading.losses.comments() + blockYaml(printable(inOrder({ ...model, services }, TOP_KEYS), "", reading));
+  const document = printable(inOrder({ ...model, services }, TOP_KEYS), "", reading);
+  return reading.losses.comments() + stringify(document, YAML_OPTIONS);
 }
 
 /** Restores the order of the keys, because merging appends new ones. */

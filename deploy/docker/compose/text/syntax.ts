@@ -2,9 +2,13 @@
 // lines in quoted strings and [lists], and a space before a comment. Real files break both rules, so this repairs the
 // text and parses it again.
 
-import { type Document, isCollection, isScalar, visit } from "yaml";
-import { type Parsed, parseInBatches } from "./batches.ts";
+import { type Document, Lexer, LineCounter, isCollection, isScalar, parseAllDocuments, visit } from "yaml";
 import { valueCounter } from "./count.ts";
+
+interface Parsed {
+  readonly documents: readonly Document.Parsed[];
+  readonly lines: LineCounter;
+}
 
 export interface ValueLimit {
   readonly valuesMax: number;
@@ -20,16 +24,28 @@ const FLOW_TOKEN = /(?<!\w)(?:"[^"\\]*(?:\\.[^"\\]*)*"|(?:'[^']*')+)|(?<=\s)#[^\
 /** All scalars are strings, and aliases are not resolved. Errors are left in the documents. */
 export function parseLeniently(written: string, { onValue, valuesMax }: ValueLimit): Parsed {
   const rereadMax = valuesMax * REREAD_PER_VALUE;
+  // The parser takes over 1 kB per value and the lexer almost nothing, so the limit is checked on the lexemes first.
+  const count = valueCounter(onValue);
+  for (const lexeme of new Lexer().lex(written)) count(lexeme);
   let text = written;
-  let parsed = parseInBatches(text, valueCounter(onValue));
+  let parsed = parse(text);
   for (let reread = 0; reread < rereadMax; reread += text.length) {
     const next = repaired(text, parsed, rereadMax);
     if (next === undefined) break;
-    const again = parseInBatches(next.text, () => undefined);
+    const again = parse(next.text);
     if ((firstError(again)?.offset ?? Infinity) < next.end) break;
     [text, parsed] = [next.text, again];
   }
   return parsed;
+}
+
+function parse(text: string): Parsed {
+  const lines = new LineCounter();
+  const options = { schema: "failsafe", resolveKnownTags: false, merge: false, uniqueKeys: false, prettyErrors: false };
+  const documents = parseAllDocuments(text, { ...options, lineCounter: lines });
+  for (const document of documents)
+    document.errors = document.errors.filter(({ message }) => !message.startsWith("Comments must be separated"));
+  return { documents, lines };
 }
 
 function firstError({ documents }: Parsed): { readonly document: Document; readonly offset: number } | undefined {

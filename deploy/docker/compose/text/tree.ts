@@ -2,9 +2,8 @@
 // so the tree stays small, and code that walks it must limit the expansion. The only Compose features handled here are
 // the tags !reset and !override.
 
-import type { Document } from "yaml";
+import { type Document, type Pair, type ParsedNode, type Scalar as YamlScalar, isAlias, isScalar, isSeq } from "yaml";
 import { type SourceLocation, errorAt } from "../location.ts";
-import type { Written } from "./batches.ts";
 import { type Scalar, plainScalar } from "./scalar.ts";
 import { type ValueLimit, parseLeniently } from "./syntax.ts";
 
@@ -54,39 +53,37 @@ export function documentsOf(
   { file, text }: { readonly file: string; readonly text: string },
   limit: ValueLimit,
 ): readonly YamlDocument[] {
-  const { contents, documents, lines } = parseLeniently(text, limit);
+  const { documents, lines } = parseLeniently(text, limit);
   const locationAt = (offset: number): SourceLocation => ({ file, line: lines.linePos(offset).line });
   const isBroken = documents.some(({ errors }) => errors.length > 0);
   for (const { pattern, cause, isCertain } of COMMON_MISTAKES) {
     const offset = isBroken || isCertain ? text.search(pattern) : -1;
     if (offset >= 0) throw errorAt({ file, line: text.slice(0, offset).split("\n").length }, cause);
   }
-  return documents.map((document, index) => {
+  return documents.map((document) => {
     let root: Node | undefined;
     return {
       at: locationAt(document.range[0]),
       isEmpty: document.errors.length === 0 && document.contents?.range[0] === document.contents?.range[1],
       root() {
         const walk = { anchors: new Map(), locationAt, mergesLeft: MERGED_KEYS_MAX };
-        root ??= rootOf(document, contents[index] ?? null, walk);
-        // It is as large as the tree, and no longer needed.
-        contents[index] = null;
+        root ??= rootOf(document, walk);
         return root;
       },
     };
   });
 }
 
-function rootOf({ errors: [error] }: Document.Parsed, contents: Written | null, walk: Walk): Node {
+function rootOf({ contents, errors: [error] }: Document.Parsed, walk: Walk): Node {
   if (error === undefined) return nodeOf(contents, walk);
   const why = error.code === "RESOURCE_EXHAUSTION" ? "it is nested too deeply" : error.message.slice(0, 200);
   throw errorAt(walk.locationAt(error.pos[0]), `invalid YAML: ${why}`);
 }
 
 /** A value in a mapping gets the location of its key. */
-function nodeOf(yaml: Written | null, walk: Walk, at = walk.locationAt(yaml?.offset ?? 0)): Node {
+function nodeOf(yaml: ParsedNode | null, walk: Walk, at = walk.locationAt(yaml?.range[0] ?? 0)): Node {
   if (yaml === null) return { kind: "null", text: "", written: "", at };
-  if (yaml.kind === "alias") {
+  if (isAlias(yaml)) {
     const target = walk.anchors.get(yaml.source);
     if (target === undefined)
       throw errorAt(
@@ -97,17 +94,17 @@ function nodeOf(yaml: Written | null, walk: Walk, at = walk.locationAt(yaml?.off
   }
   const { tag, anchor } = yaml;
   const tagged = tag === "!reset" || tag === "!override" ? ({ ...at, tag } as const) : at;
-  const node: Node = !("items" in yaml)
+  const node: Node = isScalar(yaml)
     ? scalarOf(yaml, tagged)
-    : yaml.kind === "list"
+    : isSeq(yaml)
       ? { kind: "list", items: yaml.items.map((item) => nodeOf(item, walk)), at: tagged }
       : { kind: "mapping", entries: entriesOf(yaml.items, walk), at: tagged };
   if (anchor !== undefined) walk.anchors.set(anchor, node);
   return node;
 }
 
-function scalarOf({ source: written, tag, kind }: Extract<Written, { source: string }>, at: SourceLocation): Node {
-  const isTyped = tag === undefined || tag === "!override" ? kind === "plain" : /:(int|float|bool|null)$/.test(tag);
+function scalarOf({ source: written, tag, type }: YamlScalar.Parsed, at: SourceLocation): Node {
+  const isTyped = tag === undefined || tag === "!override" ? type === "PLAIN" : /:(int|float|bool|null)$/.test(tag);
   if (isTyped) {
     const scalar = plainScalar(written);
     return { kind: scalar.kind, text: scalar.text, written, at };
@@ -116,16 +113,16 @@ function scalarOf({ source: written, tag, kind }: Extract<Written, { source: str
   return { kind: "string", text, written, at };
 }
 
-function entriesOf(items: readonly (Written | null)[], walk: Walk): ReadonlyMap<string, Node> {
+function entriesOf(pairs: readonly Pair<ParsedNode, ParsedNode | null>[], walk: Walk): ReadonlyMap<string, Node> {
   const entries = new Map<string, Node>();
-  for (let index = 0; index < items.length; index += 2) {
-    const key = nodeOf(items[index] ?? null, walk);
+  for (const pair of pairs) {
+    const key = nodeOf(pair.key, walk);
     if (key.kind !== "string")
       throw errorAt(key.at, `non-string key: put ${"written" in key ? key.written : "the value"} in quotes`);
     const earlier = entries.get(key.text);
     if (earlier !== undefined)
       throw errorAt(key.at, `mapping key "${key.text}" already defined at line ${earlier.at.line}`);
-    entries.set(key.text, nodeOf(items[index + 1] ?? null, walk, key.at));
+    entries.set(key.text, nodeOf(pair.value, walk, key.at));
   }
   const merged = entries.get("<<");
   if (merged === undefined) return entries;
