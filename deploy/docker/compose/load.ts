@@ -1,8 +1,9 @@
-// Loads Compose files as a project. It first applies the rules of `docker stack`. If those reject the files, it applies
-// the rules of current Compose, and reports only that error. `tsswarm up` applies only those. It does not build specs.
+// Loads Compose files as a project, without building specs. `docker stack` and Compose read the same lines differently,
+// and a file does not say which it was written for. So files that the rules of `docker stack` accept are read with
+// them, and all others with Compose's (decision 0040). `tsswarm up` applies only Compose's.
 
 import { basename, dirname, resolve } from "node:path";
-import { exhausted, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
+import { type SwarmError, exhausted, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 import { checkStackSize } from "../../../proto/model/service/stack-size.ts";
 import { Losses } from "./losses.ts";
 import { Notes } from "./notes.ts";
@@ -45,12 +46,14 @@ export function loadProject(request: LoadRequest): Project {
   const sources = new Sources(request.files, request.cwd);
   const files = filesOf(request);
   if (request.name !== undefined) checkServiceCount(files.map(({ path }) => request.files.text(path)));
+  let stackError: SwarmError | undefined;
   if (request.isUp !== true)
     try {
       const how = begin(request, sources, "stack");
       return { model: resolveResources(combineForStack(files, how), { keepsUnused: true }), reading: how.reading };
     } catch (error) {
       if (!isSwarmError(error, "InvalidArgument", "NotFound")) throw error;
+      stackError = error;
     }
   const how = begin(request, sources, "compose");
   try {
@@ -61,8 +64,19 @@ export function loadProject(request: LoadRequest): Project {
     return { model: resolveResources(model, { keepsUnused: false }), reading };
   } catch (error) {
     if (!isSwarmError(error)) throw error;
-    throw rewrap(error, [error.message, ...how.reading.losses.lines()].join("\n"));
+    throw rewrap(error, [error.message, ...otherMistake(error, stackError), ...how.reading.losses.lines()].join("\n"));
   }
+}
+
+/**
+ * If a file for `docker stack` has a mistake, Compose's rules may fail earlier, at a line that is correct for `docker
+ * stack`. So the first error is reported too, unless it is at the same line, or only says that a key needs Compose.
+ */
+function otherMistake({ details, message }: SwarmError, stackError: SwarmError | undefined): readonly string[] {
+  if (stackError === undefined || stackError.details["dialect"] === "compose" || stackError.message === message)
+    return [];
+  const isSameLine = ["file", "line"].every((key) => stackError.details[key] === details[key]);
+  return isSameLine ? [] : [`The rules of "docker stack" reject the files too: ${stackError.message}`];
 }
 
 /** The variables for interpolation. It reads no Compose file. */

@@ -1,10 +1,10 @@
 // `up --replace`: replaces the cluster's copy of a writable directory or file with the local one. `--keep` is its opposite.
 
 import type { Replacement } from "./types.ts";
-import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
+import { invalid, isSwarmError, preconditionError, rewrap } from "../../../../proto/base/errors.ts";
 import { shellWord } from "../../../../proto/base/shell.ts";
 import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
-import { VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
+import { type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
 import type { StackSpec } from "../../../../proto/gen/stacks.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import type { StackScope } from "../../../docker/compose/stack/scope.ts";
@@ -89,28 +89,66 @@ export function replacementText({ path, services, volume }: Replacement): Warnin
   );
 }
 
-/** Resolves when the volume has the new files. Its tasks then start again. */
-export async function replaceVolume(
+/**
+ * Replaces the volumes, and then calls `send` for the deploy, whose services may not start with the old files. The
+ * managers store the two as separate operations, so a failure in between leaves the old services on the new files. It
+ * is then reported together with the way to finish.
+ */
+export async function replaceAndSend<T>(
   client: OperationClient,
-  { path, seed, volume }: Replacement,
+  { replacements, send }: { readonly replacements: readonly Replacement[]; readonly send: () => Promise<T> },
   onProgress: OnProgress,
-): Promise<void> {
-  // The tasks of this deploy replace a file themselves, on each node that has a copy.
-  if (fileOfVolume({ name: volume, stack: seed?.files?.stack ?? "" }) !== undefined) return;
+): Promise<T> {
   const control = await client.control();
-  const { restore } = await control.replaceVolume({ volume, seed }, { signal: client.signal });
+  const changed = new Set<string>();
+  try {
+    for (const replacement of replacements) {
+      const { path, seed, volume } = replacement;
+      // The tasks of this deploy replace a file themselves, on each node that has a copy.
+      if (fileOfVolume({ name: volume, stack: seed?.files?.stack ?? "" }) !== undefined) continue;
+      const { restore } = await control.replaceVolume({ volume, seed }, { signal: client.signal });
+      changed.add(path);
+      const { error, phase } = await followReplacement(client, { ...replacement, id: restore?.id ?? "" }, onProgress);
+      if (phase !== Phase.COMPLETE) {
+        changed.delete(path);
+        throw preconditionError(`failed to replace ${path}, so volume ${volume} keeps its data: ${error}`);
+      }
+      reportWarnings(onProgress, [asWarning("progress", `Replaced the cluster's copy of ${path}`)]);
+    }
+    return await send();
+  } catch (error) {
+    if (changed.size === 0) throw error;
+    const advice = unfinishedText([...changed]);
+    if (!client.signal.aborted && isSwarmError(error)) throw rewrap(error, `${error.message}\n${advice}`);
+    // Callers replace the error of an abort with their own, so the advice would be lost in it.
+    reportWarnings(onProgress, [asWarning("progress", advice)]);
+    throw error;
+  }
+}
+
+function unfinishedText(paths: readonly string[]): string {
+  const flags = paths.map((path) => `--replace ${shellWord(path)}`).join(" ");
+  return (
+    `The deploy has not followed the replacement of ${paths.join(", ")}, so the previous services run on the new files. ` +
+    `To finish, run "tsswarm up" again without ${flags}.`
+  );
+}
+
+/** Resolves when the replacement has ended. The volume's tasks then start again. */
+function followReplacement(
+  client: OperationClient,
+  { id, path, volume }: Replacement & { readonly id: string },
+  onProgress: OnProgress,
+): Promise<VolumeRestore> {
   const pending = asWarning(
     "progress",
     `Replacing ${path} continues. To stop it, run "tsswarm volume restore ${volume} --cancel".`,
   );
   let waiting = "";
-  const { error, phase } = await followRestore(client, restore?.id ?? "", (event) => {
+  return followRestore(client, id, (event) => {
     if (event.kind === "detached") reportWarnings(onProgress, [pending]);
     if (event.kind !== "job" || event.waiting === "" || event.waiting === waiting) return;
     ({ waiting } = event);
     reportWarnings(onProgress, [asWarning("progress", `Replacing ${path}: ${waiting}`)]);
   });
-  if (phase !== Phase.COMPLETE)
-    throw preconditionError(`failed to replace ${path}, so volume ${volume} keeps its data: ${error}`);
-  reportWarnings(onProgress, [asWarning("progress", `Replaced the cluster's copy of ${path}`)]);
 }

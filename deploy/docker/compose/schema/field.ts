@@ -1,8 +1,8 @@
 // The building blocks of the schema. A reader checks one node of the tree and returns its value in the long form.
 // Errors use Docker's wording, prefixed with the file and the line.
 
-import type { SwarmError } from "../../../../proto/base/errors.ts";
-import { type Named, ORIGIN, type Origin, type Located, own, errorAt, setOwn } from "../location.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { type Named, ORIGIN, type Origin, type Located, own, errorAt, withLocation, setOwn } from "../location.ts";
 import { CHARACTERS_PER_VALUE, type ReadContext, readEach } from "../read-context.ts";
 import type { Node } from "../text/tree.ts";
 import type { Mapping } from "../types.ts";
@@ -31,7 +31,9 @@ export function fieldError(field: Field, words: string): SwarmError {
  * Compose dialect.
  */
 export function requireCompose(field: Field): void {
-  if (field.reading.dialect === "stack") throw fieldError(field, "requires the Compose dialect");
+  if (field.reading.dialect !== "stack") return;
+  const message = withLocation(field.node.at, `${pathOf(field)} requires the Compose dialect`);
+  throw new SwarmError("InvalidArgument", message, { details: { dialect: "compose" } });
 }
 
 export function composeOnly<T>(read: Reader<T>): Reader<T> {

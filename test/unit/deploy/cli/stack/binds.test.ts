@@ -2,7 +2,10 @@
 
 import assert from "node:assert/strict";
 import { rmSync, symlinkSync, truncateSync } from "node:fs";
+import { Readable } from "node:stream";
 import { test } from "node:test";
+import { RestoreVolumeResponse } from "../../../../../proto/gen/backup-control.ts";
+import { VolumeRestore_Phase } from "../../../../../proto/gen/backups.ts";
 import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
 import { BoundProject } from "./support/bound-project.ts";
 
@@ -128,6 +131,43 @@ test("nothing is replaced while another deploy is in progress", async (t) => {
   const { code, err } = await project.tryUp("--replace", "db", "--yes");
   assert.match(err, /stack shop is being deployed by/);
   assert.deepEqual([code, replaceVolume.mock.callCount()], [1, 0]);
+});
+
+test("a failure after a replacement says that the deploy is missing, and how to finish", async (t) => {
+  const project = new BoundProject(t, { db: ["./a:/a", "./b:/b"] }, { "a/x": "", "b/x": "" });
+  await project.up();
+  const errorAfter = async (...phases: VolumeRestore_Phase[]): Promise<string> => {
+    project.control = {
+      replaceVolume: () => Promise.resolve(RestoreVolumeResponse.create()),
+      watchBackup: () => Readable.from([{ restore: { phase: phases.shift(), error: "disk full" } }]),
+    };
+    const { code, err } = await project.tryUp("--replace", "a", "--replace", "b", "--yes");
+    assert.equal(code, 1);
+    return err;
+  };
+  const { COMPLETE, FAILED } = VolumeRestore_Phase;
+  assert.match(await errorAfter(FAILED), /failed to replace \.\/a, .* disk full\n$/);
+  assert.match(
+    await errorAfter(COMPLETE, FAILED),
+    /failed to replace \.\/b, .*\n.*previous services run on the new files\. .* again without --replace \.\/a\.\n$/,
+  );
+});
+
+test("a deploy that is rejected after its replacement says how to finish", async (t) => {
+  const project = new BoundProject(t, { db: ["./db:/db"] }, { "db/a": "" });
+  await project.up();
+  project.control = {
+    replaceVolume: () => {
+      project.cluster.fake.commit((tx) => {
+        for (const each of tx.deployments.all()) tx.deployments.update({ ...each, state: DeploymentState.DEPLOYING });
+      });
+      return Promise.resolve(RestoreVolumeResponse.create());
+    },
+    watchBackup: () => Readable.from([{ restore: { phase: VolumeRestore_Phase.COMPLETE } }]),
+  };
+  const { code, err } = await project.tryUp("--replace", "db", "--yes");
+  assert.match(err, /stack shop is being deployed by.*\n.* again without --replace \.\/db\.\n$/);
+  assert.equal(code, 1);
 });
 
 test("replacing a directory says that a volume inside it is left alone", async (t) => {

@@ -150,3 +150,16 @@ test("warns once about a likely mistake, with all its locations", () => {
     ],
   );
 });
+
+test("a mistake in a file for docker stack is reported, although Compose's rules fail at another line", () => {
+  const texts = (...more: string[]) => ({
+    "compose.yml": web("env_file: a.env") + more.join(""),
+    "a.env": 'A="open\n',
+  });
+  assert.equal(projectOf(texts()).reading.dialect, "stack");
+  assert.throws(
+    () => projectOf(texts("  db: {image: db, env_file: absent.env}\n")),
+    /a\.env:1: .*\nThe rules of "docker stack" reject the files too: .*absent\.env/,
+  );
+  assert.throws(() => projectOf(texts("name: shop\n")), /^SwarmError: .*a\.env:1: .*$/);
+});
