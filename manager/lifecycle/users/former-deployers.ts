@@ -1,6 +1,6 @@
-// The aliases that a deployer chooses do not resolve for other services on their networks. When a deployer loses a
-// stack, this records them on those networks as a former deployer. Otherwise, revoking their access would make those
-// aliases resolve for everyone.
+// On a deployer's network, the aliases that they choose cannot hide a public name or another service from anyone else.
+// When a deployer loses a stack, this records them on its networks as a former deployer. Otherwise, revoking their
+// access would lift that restriction from the aliases that they left behind.
 
 import { isMigrated } from "../../../proto/model/migrated.ts";
 import { deployersOf } from "../../../proto/model/network/deployers.ts";

@@ -13,9 +13,9 @@ import { liveServices } from "../../persistence/store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 
 /**
- * Call it after a change to a user. Once a network has a deployer, the aliases and host names of their services there
- * stop resolving for other services. Its first deployer did not choose the existing ones, and others may rely on them,
- * so those with a dot are recorded as shared. Short names are not: they go on resolving, and must not hide another
+ * Call it after a change to a user. Once a network has a deployer, their aliases and host names with a dot stop
+ * resolving for other services there. Its first deployer did not choose the existing ones, and others may rely on them,
+ * so they are recorded as shared. Short names are not recorded: they go on resolving, and must not hide another
  * service.
  */
 export function keepDottedNames(tx: WriteTx, usersBefore: readonly NormalizedUser[]): void {
