@@ -1,5 +1,5 @@
-// The interface of a pass, one reconciliation step of the leader. reconcile-loop.ts runs the passes in a fixed order in one
-// store transaction.
+// The interface of a pass, one reconciliation step of the leader. reconcile-loop.ts runs the passes in a fixed order in
+// one store transaction.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { StoreEvent } from "../persistence/store/events.ts";
@@ -9,8 +9,8 @@ import type { WriteTx } from "../persistence/store/tx.ts";
 export interface Pass {
   readonly name: string;
   /**
-   * Set if the pass continues work that other passes start. They leave it half of a run's changes, so that work does
-   * not pile up.
+   * Set if the pass continues work that other passes start. Those may use only half of a run's changes, which leaves
+   * room for this one, so that work does not pile up.
    */
   readonly carriesOn?: true;
   /** Set if the pass sees the tasks that a restore keeps outside their slots. They are hidden from other passes. */

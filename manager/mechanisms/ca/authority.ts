@@ -1,5 +1,5 @@
-// The cluster's certificate authority: creates the root and signs node certificates. handlers.ts decides which callers get
-// one, and with which role. Subjects follow SwarmKit (ca/certificates.go): CN is the node id, OU the role, O the
+// The cluster's certificate authority: creates the root and signs node certificates. handlers.ts decides which callers
+// get one, and with which role. Subjects follow SwarmKit (ca/certificates.go): CN is the node id, OU the role, O the
 // cluster.
 
 import "reflect-metadata";

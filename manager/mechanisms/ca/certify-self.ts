@@ -11,8 +11,8 @@ import type { ReadTx } from "../../persistence/store/tx.ts";
 import { Authority } from "./authority.ts";
 
 /**
- * Signs with the root that signed the expired certificate, because that is the one that the leader has on record. Throws
- * PermissionDenied if the state does not list the node as a manager, or lacks that root.
+ * Signs with the root that signed the expired certificate, because that is the one that the leader has on record.
+ * Throws PermissionDenied if the state does not list the node as a manager, or lacks that root.
  */
 export async function certifySelf(
   of: { readonly view: ReadTx; readonly clock: Clock; readonly random: Random },

@@ -9,7 +9,9 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { hostOf, nodeAddress } from "../../../proto/model/network/node-address.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 
-/** Sends the nonce to the port on `hostAddr`. Resolves whether it arrived at that port of `leaderAddr` in a short time. */
+/**
+ * Sends the nonce to the port on `hostAddr`. Resolves whether it arrived at that port of `leaderAddr` in a short time.
+ */
 export type ExchangeNonce = (
   probe: Omit<ProbeTunnelResponse, "received"> & { readonly nonce: number },
   signal: AbortSignal,

@@ -64,8 +64,8 @@ export class UserAuthority {
   }
 
   /**
-   * Creates a manager's key and certificate. Omits hosts that a certificate cannot name. Without `lifetimeMs`, it is valid
-   * as long as the CA.
+   * Creates a manager's key and certificate. Omits hosts that a certificate cannot name. Without `lifetimeMs`, it is
+   * valid as long as the CA.
    */
   async issueServer(root: Root, hosts: readonly string[], lifetimeMs?: number): Promise<TlsIdentity> {
     const keys = await webcrypto.subtle.generateKey(CURVE, true, ["sign", "verify"]);

@@ -1,5 +1,5 @@
-// Paces registrations. Each is followed by a node's whole network table, assignments and statuses, and all nodes register
-// with a new leader at once. Serving them together would stall Raft's heartbeats and cause the next election.
+// Paces registrations. Each is followed by a node's whole network table, assignments and statuses, and all nodes
+// register with a new leader at once. Serving them together would stall Raft's heartbeats and cause the next election.
 
 import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";

@@ -115,8 +115,8 @@ function dataOf(
   const isStopping =
     hasSuccessor || !isLive(task) || pendingDelete || replicasOf(spec) === 0 || (node !== undefined && isLeft(node));
   const isEnding = isStopping || isOutdated(tx, task, service);
-  // A manager of 0.4.0 would drop the mounts at the next deploy, and so replace the task. While one can return, data gets
-  // a name only when it would otherwise be lost.
+  // A manager of 0.4.0 would drop the mounts at the next deploy, and so replace the task. While one can return, data
+  // gets a name only when it would otherwise be lost.
   const isFinished = isMigrated(tx, 5);
   const hasNames = spec.task.container.mounts.some((mount) => isKeptVolume(mount) || isKeptCopy(mount));
   const isDue = isFinished || isEnding || hasNames || grown.has(service.id);

@@ -1,5 +1,6 @@
 // The part of a drain that stops a task and creates its successor in one step, because it can have no standby. Nothing
-// holds the successor's room, so tasks go one at a time, and only if they fit. The scheduler places the successor first.
+// holds the successor's room, so tasks go one at a time, and only if they fit. The scheduler places the successor
+// first.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { DRAIN_CAUSE, canSpareTask } from "../../../proto/model/service/move-plan.ts";

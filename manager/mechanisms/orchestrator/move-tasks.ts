@@ -1,6 +1,6 @@
 // Does what volume moves (volumes/moves/) require of tasks. While the data is copied, each running task gets a
-// placeholder on the target. For the final copy the tasks are replaced by ones that wait for the move. Neither counts as
-// a restart. The waiting tasks keep the stopped version, because a newer one may be unable to return to the source.
+// placeholder on the target. For the final copy the tasks are replaced by ones that wait for the move. Neither counts
+// as a restart. The waiting tasks keep the stopped version, because a newer one may be unable to return to the source.
 // `volume restore --stop` and conversions replace tasks in the same way.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
@@ -161,7 +161,9 @@ function heldVersionOf(tx: ReadTx, { old, service }: Pair): TaskVersion | undefi
   return like && { ...like, spec: { ...like.spec, placement: service.spec.task.placement } };
 }
 
-/** The tasks that wait for a committed move, and whose own placement excludes its target while their service's does not. */
+/**
+ * The tasks that wait for a committed move, and whose own placement excludes its target while their service's does not.
+ */
 function excludedFromTarget(tx: ReadTx, move: NormalizedVolumeMove): readonly Pair[] {
   const target = move.committed && isMoveActive(move) ? tx.nodes.get(move.targetNodeId) : undefined;
   if (target === undefined) return [];

@@ -1,4 +1,5 @@
-// The routers' latest counts of open requests, by which a scale-down finds idle tasks. They exist only in the leader's memory.
+// The routers' latest counts of open requests, by which a scale-down finds idle tasks. They exist only in the leader's
+// memory.
 
 import type { RouterReport } from "../../../proto/gen/routes.ts";
 

@@ -47,8 +47,8 @@ export function removesIdleFirst(service: NormalizedService, held: readonly Slot
 
 /**
  * Returns the slots to remove. Data takes precedence over `byValue`. Slots with per-slot volumes are removed from the
- * highest down, so a replica count always has the same volumes, and the last replica is the one on its volumes' home, or
- * else on their data. A traffic canary that was given up goes before any other slot without data of its own.
+ * highest down, so a replica count always has the same volumes, and the last replica is the one on its volumes' home,
+ * or else on their data. A traffic canary that was given up goes before any other slot without data of its own.
  */
 export function surplus(tx: ReadTx, candidates: Candidates, count: number): readonly Slot[] {
   const { service, held } = candidates;

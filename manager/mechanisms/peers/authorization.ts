@@ -10,8 +10,8 @@ import type { Store } from "../../persistence/store/store.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 
 /**
- * Throws PermissionDenied if the call was forwarded by a non-manager, unless it is that node's own call. During a rotation
- * the old CA key may be stolen, so a certificate also needs a recorded key.
+ * Throws PermissionDenied if the call was forwarded by a non-manager, unless it is that node's own call. During a
+ * rotation the old CA key may be stolen, so a certificate also needs a recorded key.
  */
 export function checkForwarder(view: ReadTx, context: CallContext): void {
   const { caller, forwardedBy } = context;

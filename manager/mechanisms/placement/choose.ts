@@ -1,7 +1,7 @@
 // Chooses nodes for a group of equivalent tasks. Spread picks the node with the fewest tasks of the service, then the
-// fewest overall. Binpack picks the fullest node that has room. Preferences group the nodes first (preference-tree.ts), and
-// nodes where the service keeps failing come last. The caller must count each task on its node before requesting the
-// next.
+// fewest overall. Binpack picks the fullest node that has room. Preferences group the nodes first (preference-tree.ts),
+// and nodes where the service keeps failing come last. The caller must count each task on its node before requesting
+// the next.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import type { GenericResource } from "../../../proto/gen/specs.ts";

@@ -1,5 +1,6 @@
 // Keeps all nodes ordered by task count, and caches that order for the available nodes that meet a set of constraints.
-// Drained, down and excluded nodes tend to have the fewest tasks, so every placement would otherwise examine them first.
+// Drained, down and excluded nodes tend to have the fewest tasks, so every placement would otherwise examine them
+// first.
 
 import { BoundedMap } from "../../../proto/base/bounded-map.ts";
 import { eligibilityOf } from "./eligibility.ts";

@@ -58,7 +58,9 @@ export interface PlacementRequest {
   /** The node to choose if it accepts the task. */
   readonly staysOn?: string | undefined;
   readonly arrivals?: Arrivals | undefined;
-  /** Whether a plan may have named its node. Ties are then decided by node ID, not by the order of earlier placements. */
+  /**
+   * Whether a plan may have named its node. Ties are then decided by node ID, not by the order of earlier placements.
+   */
   readonly isPlanned?: boolean;
   /** The name of an encrypted network that the task is on. */
   readonly encryptedNetwork?: string | undefined;

@@ -11,8 +11,8 @@ import { revisionsOf } from "../../persistence/store/revisions.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 
 /**
- * Whether a move keeps the service's tasks at their versions: while they are stopped and, if it fails, until they run on
- * the source again.
+ * Whether a move keeps the service's tasks at their versions: while they are stopped and, if it fails, until they run
+ * on the source again.
  */
 export function isPausedByMove(tx: ReadTx, service: NormalizedService): boolean {
   return movesOf(tx, service).some((move) => isPausing(move) || returningTaskOf(tx, service, move) !== undefined);

@@ -9,6 +9,9 @@ export interface RouterReports {
   subscribe(listener: ReportListener): () => void;
   /** IDs of the routers whose nodes are not down. Traffic is fully known only if each has reported recently. */
   routerIds(): readonly string[];
-  /** Resolves once every such router serves the certificate and challenge as stored, or after a timeout. Returns those that do not. */
+  /**
+   * Resolves once every such router serves the certificate and challenge as stored, or after a timeout. Returns those
+   * that do not.
+   */
   untilCertificateServed(certificateId: string, signal: AbortSignal): Promise<readonly string[]>;
 }

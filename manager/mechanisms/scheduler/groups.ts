@@ -110,8 +110,8 @@ export class Groups {
 }
 
 /**
- * A standby that is recreated with its static address, and then a task that returns to a local volume, need the room that
- * their slot has just released. Tasks that depend on other services come last.
+ * A standby that is recreated with its static address, and then a task that returns to a local volume, need the room
+ * that their slot has just released. Tasks that depend on other services come last.
  */
 function turnOf(task: NormalizedTask, isAttracted: boolean): Turn {
   // An evicted task was stopped because its successor fits now, so no other task may take that room first

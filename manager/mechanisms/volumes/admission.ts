@@ -19,7 +19,9 @@ import { VolumeNames } from "./names.ts";
 import { servicesOn } from "./replicas/desired.ts";
 import { hasStarted, homedMounts } from "./uses.ts";
 
-/** Whether the node is known to accept the service's mounts of this copy. One that does not exist yet gets their label. */
+/**
+ * Whether the node is known to accept the service's mounts of this copy. One that does not exist yet gets their label.
+ */
 export function isAdmitted(tx: ReadTx, service: NormalizedService, copy: NormalizedVolumeCopy): boolean {
   const stack = mountsOf(service, copy).find(({ volumeStack }) => volumeStack !== undefined)?.volumeStack;
   if (stack === undefined || tx.volumes.get(copy.id) === undefined) return true;

@@ -1,5 +1,5 @@
-// Deletes the anonymous volumes of a service that never worked and whose creation is undone, because the next service of
-// that name would continue with them, such as a database that was initialized with the wrong password. Named volumes
+// Deletes the anonymous volumes of a service that never worked and whose creation is undone, because the next service
+// of that name would continue with them, such as a database that was initialized with the wrong password. Named volumes
 // stay: the user may have put data there.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";

@@ -152,7 +152,9 @@ function hasTakenOver(tx: ReadTx, task: NormalizedTask): boolean {
   return hasStarted(task) && (isAlone || task.status.state === TaskState.RUNNING);
 }
 
-/** A copy without data is a home only while a task may be about to start on it. Removed nodes keep only records of data. */
+/**
+ * A copy without data is a home only while a task may be about to start on it. Removed nodes keep only records of data.
+ */
 function tidyCopy(tx: WriteTx, id: string, limit: number): StepResult {
   const copy = tx.volumes.get(id);
   if (copy === undefined) return 1;

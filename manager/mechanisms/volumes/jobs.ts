@@ -1,4 +1,5 @@
-// What passes need to assign volume jobs to nodes. Each pass removes its own jobs, and the dispatcher writes their status.
+// What passes need to assign volume jobs to nodes. Each pass removes its own jobs, and the dispatcher writes their
+// status.
 
 import { VolumeJob, VolumeJobStatus } from "../../../proto/gen/volume-jobs.ts";
 import { nodeName } from "../../../proto/model/node.ts";

@@ -93,7 +93,9 @@ function volumeFor(view: ReadTx, { service, task }: Holder, mount: Mount): strin
   return slotVolumeOf(service, mount);
 }
 
-/** The name depends on the version, which tells the copies that a deploy knew of from those that changed after it began. */
+/**
+ * The name depends on the version, which tells the copies that a deploy knew of from those that changed after it began.
+ */
 function slotVolumeOf({ id, spec, specVersion }: NormalizedService, { target }: Mount): string {
   return `${spec.name}_copy.${sha256Hex(`${id} ${specVersion} ${cleanPath(target)}`).slice(0, 12)}.{{.Task.Slot}}`;
 }

@@ -1,5 +1,5 @@
-// The origin of a copy says where and when its data began, empty or from a backup. It follows the data through moves and
-// failovers, and names the series of its backups.
+// The origin of a copy says where and when its data began, empty or from a backup. It follows the data through moves
+// and failovers, and names the series of its backups.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";

@@ -1,5 +1,5 @@
-// Finds the writable files that `up` of 0.4.0 copied for each task, on nodes that still run 0.4.0. Those delete the copy
-// with the task instead of moving it to a volume, so the leader does not stop such a task on its own.
+// Finds the writable files that `up` of 0.4.0 copied for each task, on nodes that still run 0.4.0. Those delete the
+// copy with the task instead of moving it to a volume, so the leader does not stop such a task on its own.
 
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { isPrivateCopy } from "../../../proto/model/image/project-files.ts";

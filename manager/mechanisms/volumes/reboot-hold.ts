@@ -1,4 +1,5 @@
-// Keeps tasks with their data while the cluster reboots a node, also if the node stays away after the reboot has stopped.
+// Keeps tasks with their data while the cluster reboots a node, also if the node stays away after the reboot has
+// stopped.
 
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { maintenanceOf } from "../../../proto/model/maintenance/state.ts";

@@ -15,8 +15,8 @@ type Spec = NormalizedServiceSpec | undefined;
 const SHARERS_MAX = 100;
 
 /**
- * The overlaps on the same data that the two services had at any one time, as far as their revisions and the removals of
- * the first one's stack show. One that took the data while the other was stopped has none.
+ * The overlaps on the same data that the two services had at any one time, as far as their revisions and the removals
+ * of the first one's stack show. One that took the data while the other was stopped has none.
  */
 export function earlierOverlaps(
   view: ReadTx,

@@ -62,7 +62,9 @@ export function earlierWriters(tx: ReadTx, service: NormalizedService, task: Nor
   });
 }
 
-/** Whether the task is the only writer of shared storage, and its node is down without anyone knowing that it stopped. */
+/**
+ * Whether the task is the only writer of shared storage, and its node is down without anyone knowing that it stopped.
+ */
 export function isLostWriter(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
   return isUnconfirmed(tx, task) && isSoleSharedWriter(tx, service, task);
 }

@@ -74,7 +74,8 @@ export class MembershipChanges {
       const view = this.#find(raftId);
       if (!view.isLearner) return;
       if (!view.isCaughtUp) throw preconditionError(`manager ${view.addr} has not caught up yet; try again later`);
-      // It would count toward the quorum immediately, and going from one manager to two would lose the quorum.
+      // A new voter counts toward the quorum immediately. With one manager, promoting an unreachable second one would
+      // lose the quorum.
       if (!view.reachable)
         throw preconditionError(`manager ${view.addr} cannot be reached; start or reconnect it first`);
       await this.#change({ type: "addNode", member: memberOf(view) }, signal);

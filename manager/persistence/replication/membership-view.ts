@@ -56,7 +56,10 @@ function isCaughtUp(match: Index, last: Index): boolean {
   return last - match <= CAUGHT_UP_ENTRIES && match > 0;
 }
 
-/** Whether this member knows that there is a leader. A learner starts no election, so it never forgets its last one. */
+/**
+ * Whether this member knows that there is a leader. A learner never does: it starts no election, so it still names its
+ * last leader after that one is gone.
+ */
 export function confirmsLeader(views: readonly MemberView[]): boolean {
   return views.some((view) => view.isSelf && !view.isLearner) && views.some((view) => view.isLeader && view.reachable);
 }

@@ -119,8 +119,8 @@ export class Proposals {
   }
 
   /**
-   * Called after each applied entry. Proposals outlast their leader's term, because the next leader may commit them. It
-   * has not if one of its own entries comes first.
+   * Called after each applied entry. Proposals outlast their leader's term, because the next leader may still commit
+   * them. Once an entry of a later term is applied, that can no longer happen, and they are dropped.
    */
   applied({ term }: Entry): void {
     if (term <= (this.#flights[0]?.term ?? term)) return;

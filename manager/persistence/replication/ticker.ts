@@ -12,8 +12,8 @@ const NODES_PER_FACTOR = 250;
 const FACTOR_MAX = 5;
 
 /**
- * How many times longer than usual a silent leader is tolerated. In a large cluster its garbage collections take longer,
- * and an election costs more than a stall, because every node must reconnect.
+ * How many times longer than usual a silent leader is tolerated. In a large cluster its garbage collections take
+ * longer, and an election costs more than a stall, because every node must reconnect.
  */
 export function leaderTimeoutFactor(nodeCount: number): number {
   return Math.min(FACTOR_MAX, 1 + Math.floor(nodeCount / NODES_PER_FACTOR));

@@ -8,7 +8,10 @@ import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { ReadTx, WriteTx } from "./tx.ts";
 
-/** The oldest are dropped. One rotation settles them all. */
+/**
+ * The limit on recorded removed nodes. Dropping the oldest is harmless, because one rotation of the root CA makes the
+ * keys of all of them useless.
+ */
 const REMOVED_MAX = 20;
 
 /** Returns the names of the demoted nodes and the removed ones. */

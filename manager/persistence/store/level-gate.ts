@@ -1,5 +1,5 @@
-// The store checks this gate before it writes anything that the first release does not know. manager/lifecycle/membership/format-levels.ts
-// implements it from the managers' versions.
+// The store checks this gate before it writes anything that the first release does not know.
+// manager/lifecycle/membership/format-levels.ts implements it from the managers' versions.
 
 import type { Feature } from "../../../proto/model/feature-finder.ts";
 

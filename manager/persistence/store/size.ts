@@ -27,7 +27,7 @@ function bytesOfObject(value: object, keyCharacterBytes: number): number {
   let bytes = FIELD_BYTES;
   // These are plain objects with no inherited keys, and for-in is three times faster than Object.entries.
   for (const key in value) {
-    // An item of a list is never a map.
+    // An item of a list is never a map, so its keys are field names and take no space.
     const size = bytesOf((value as Readonly<Record<string, unknown>>)[key], isList ? 0 : KEY_MAY_BE_ENCODED);
     if (size > 0) bytes += size + key.length * keyCharacterBytes;
   }

@@ -101,7 +101,8 @@ export class Transactions {
 
   /** Ends the transaction and returns its writes. */
   close(): readonly StoreEvent[] {
-    // No list says which fields the releases before the oldest supported one lack, so any write locks them out.
+    // Features are tracked only from the oldest supported release on, so any write may have fields that an earlier
+    // release lacks. Raising the level keeps such a release from reading the state.
     if (this.changeCount > 0) this.#raiseLevel(OLDEST_LEVEL);
     this.#open = false;
     return this.#eventsSince(0);

@@ -36,7 +36,10 @@ export interface Writes<T> {
   create(object: T): void;
   /** Throws NotFound if the id does not exist. A task's states must not move backward. */
   update(object: T): void;
-  /** Like `update`, for a write without effect. It keeps `updatedAtMs`, from which passes measure their deadlines. */
+  /**
+   * Like `update`, but keeps `updatedAtMs`, from which passes measure their deadlines. Use it for a change that must
+   * not restart those.
+   */
   rewrite(object: T): void;
   /** Throws NotFound. */
   remove(id: string): void;

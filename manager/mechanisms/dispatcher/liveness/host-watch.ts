@@ -9,7 +9,8 @@ export type HostAnswer = "answered" | "silent";
 
 /**
  * Probes the host at an IP address. Returns "silent" if it does not respond within `timeoutMs` or is unreachable.
- * Rejects only when the signal aborts. If `behindNat` is set, the probe takes the tunnel to that node where there is one.
+ * Rejects only when the signal aborts. If `behindNat` is set, the probe takes the tunnel to that node where there is
+ * one.
  */
 export type HostProbe = (
   addr: string,

@@ -1,5 +1,5 @@
-// Finds out which absent managers wait for their unlock key. Probes start before a node is down, so that the first alert
-// already has the reason.
+// Finds out which absent managers wait for their unlock key. Probes start before a node is down, so that the first
+// alert already has the reason.
 
 import type { Clock } from "../../../../proto/base/clock.ts";
 import type { Store } from "../../../persistence/store/store.ts";

@@ -1,6 +1,6 @@
-// Postpones heartbeat failures while many nodes are registering, as after an election or a network outage. A silent node
-// is then probably queued behind the others, and moving its tasks would slow the leader further. Host probes still find
-// dead hosts among the registered nodes.
+// Postpones heartbeat failures while many nodes are registering, as after an election or a network outage. A silent
+// node is then probably queued behind the others, and moving its tasks would slow the leader further. Host probes still
+// find dead hosts among the registered nodes.
 
 import type { Clock } from "../../../../proto/base/clock.ts";
 import { extraRegistrationMs } from "../../../../proto/model/registration.ts";

@@ -28,7 +28,9 @@ const WINDOW_MS = 20;
 const BURST = 10;
 /** A node that is this many messages behind gets further changes in one message, once it acknowledges. */
 const UNACKNOWLEDGED_MAX = 2;
-/** Limits that wait, because a node acknowledges nothing after a kernel error, and the next change may fix the error. */
+/**
+ * Limits that wait, because a node acknowledges nothing after a kernel error, and the next change may fix the error.
+ */
 const ACKNOWLEDGE_MS_MAX = 1_000;
 /** How long unresponsive nodes can delay a task's start or stop, besides the time in the send queue. */
 const CONFIRM_MS_MAX = 3_000;

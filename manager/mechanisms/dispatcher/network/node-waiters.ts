@@ -1,5 +1,5 @@
-// Lets callers wait for a response from one node. A wait for many nodes takes them one at a time, because checking all of them
-// after each acknowledgement would cost the square of their number.
+// Lets callers wait for a response from one node. A wait for many nodes takes them one at a time, because checking all
+// of them after each acknowledgement would cost the square of their number.
 
 import type { Clock } from "../../../../proto/base/clock.ts";
 import { Notifier } from "../../../../proto/base/notifier.ts";

@@ -1,5 +1,5 @@
-// Paces the table messages to all nodes together, in the order of their requests. A message and its acknowledgement cost
-// far more than a change in it, so a busy leader sends fewer and larger messages.
+// Paces the table messages to all nodes together, in the order of their requests. A message and its acknowledgement
+// cost far more than a change in it, so a busy leader sends fewer and larger messages.
 
 import type { Clock } from "../../../../proto/base/clock.ts";
 import { Semaphore } from "../../../../proto/base/semaphore.ts";

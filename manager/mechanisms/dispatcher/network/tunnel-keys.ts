@@ -1,5 +1,5 @@
-// Decides what is stored of the WireGuard keys that nodes report. WireGuard identifies a peer by its key, so a node that
-// claimed another's key would take that node's place in every tunnel.
+// Decides what is stored of the WireGuard keys that nodes report. WireGuard identifies a peer by its key, so a node
+// that claimed another's key would take that node's place in every tunnel.
 
 import type { NodeDescription } from "../../../../proto/gen/objects.ts";
 import type { NormalizedNode } from "../../../../proto/model/objects.ts";

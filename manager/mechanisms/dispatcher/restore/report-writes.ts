@@ -135,7 +135,9 @@ function attachmentAt(view: ReadTx, address: string): readonly NetworkAttachment
   return network === undefined ? [] : [{ networkId: network.id, addresses: [address] }];
 }
 
-/** Releases addresses that the lost manager reassigned to kept tasks from services, unreported nodes and their tasks. */
+/**
+ * Releases addresses that the lost manager reassigned to kept tasks from services, unreported nodes and their tasks.
+ */
 function releaseAddresses(view: ReadTx, kept: readonly NormalizedTask[], silentNodeIds: readonly string[]): Write[] {
   const keysOf = ({ addresses, networkId }: NetworkAttachment): string[] => addresses.map((at) => `${networkId}/${at}`);
   const taken = new Set(kept.flatMap(({ networks }) => networks.flatMap(keysOf)));

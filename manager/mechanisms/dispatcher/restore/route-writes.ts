@@ -1,4 +1,5 @@
-// Gives a restored backup's routes the protection that a router reports from the lost cluster, before any node serves them.
+// Gives a restored backup's routes the protection that a router reports from the lost cluster, before any node serves
+// them.
 
 import { equalValues } from "../../../../proto/base/equal.ts";
 import type { ProtectionInUse, ReportedRoute } from "../../../../proto/gen/dispatcher.ts";

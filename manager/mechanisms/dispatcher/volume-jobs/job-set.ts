@@ -1,4 +1,5 @@
-// Tracks the volume jobs sent to one agent, and computes the changes that bring it up to date. Progress is not sent back.
+// Tracks the volume jobs sent to one agent, and computes the changes that bring it up to date. Progress is not sent
+// back.
 
 import { equalValues } from "../../../../proto/base/equal.ts";
 import { type AssignmentChange, AssignmentChange_Action } from "../../../../proto/gen/dispatcher.ts";

@@ -1,5 +1,5 @@
-// Estimates how many errors come together. A visitor stays on one version, so a burst of one visitor's errors is a single
-// piece of evidence (quasi-binomial overdispersion).
+// Estimates how many errors come together. A visitor stays on one version, so a burst of one visitor's errors is a
+// single piece of evidence (quasi-binomial overdispersion).
 
 import { type Rate, fractionOf } from "./evidence.ts";
 

@@ -11,7 +11,9 @@ export interface Traffic {
   readonly requests: number;
   readonly errors: number;
   readonly latencyCounts: readonly number[];
-  /** Requests minus responses, over the period of `latencyCounts`. Responses to earlier requests can make it negative. */
+  /**
+   * Requests minus responses, over the period of `latencyCounts`. Responses to earlier requests can make it negative.
+   */
   readonly unanswered?: number;
   /** The responses with a 4xx status, among those of the routers that count them. */
   readonly rejected?: Rate;
@@ -43,7 +45,9 @@ const EVIDENCE = { early: 14, final: 6, doubt: 3 } as const;
  * evidence than it is.
  */
 const EARLY_BAD_MIN = 10;
-/** A version can be slow for a while after it starts, so latency alone rolls back only after this part of the duration. */
+/**
+ * A version can be slow for a while after it starts, so latency alone rolls back only after this part of the duration.
+ */
 const EARLY_LATENCY_FROM = 0.5;
 /** Differences below these fractions of all requests do not count. */
 const MARGINS = { errors: 0.001, latency: 0.02, rejected: 0.1, rejectedEarly: 0.5 } as const;
@@ -68,8 +72,8 @@ export function judge(observation: Observation, durationMs: number): Judgement {
     ...(observedMs >= durationMs * EARLY_LATENCY_FROM ? latency : []),
   ].find(({ bad, evidence }) => evidence >= EVIDENCE.early && bad >= EARLY_BAD_MIN);
   if (clear !== undefined) return { kind: "rollBack", reason: clear.text };
-  // A paused canary keeps its share and is no longer judged, so only a drastic rise ends the observation early, and only
-  // if no rollback is in sight.
+  // A paused canary keeps its share and is no longer judged, so only a drastic rise ends the observation early, and
+  // only if no rollback is in sight.
   if ([errors, ...latency].some(({ evidence }) => evidence >= EVIDENCE.doubt)) return { kind: "wait" };
   const { bad, evidence, text } = rejectionFinding(observation, MARGINS.rejectedEarly);
   return evidence >= EVIDENCE.early && bad >= REQUESTS_MIN ? { kind: "pause", reason: text } : { kind: "wait" };

@@ -1,5 +1,6 @@
-// Limits how long an update waits for the task that a failed volume move has stopped. At the progress deadline it pauses,
-// whatever its failure action, because the task's version may be the only one that can run on the volume's node.
+// Limits how long an update waits for the task that a failed volume move has stopped. At the progress deadline it
+// pauses, whatever its failure action, because the task's version may be the only one that can run on the volume's
+// node.
 
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { equalValues } from "../../../../proto/base/equal.ts";

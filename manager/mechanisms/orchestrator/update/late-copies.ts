@@ -1,5 +1,6 @@
 // Ends the update that moves a file from private copies to its volume, if one of several writers first changes its copy
-// meanwhile. Copies cannot be merged, so the service returns to them, and the next `up` asks before it leaves them behind.
+// meanwhile. Copies cannot be merged, so the service returns to them, and the next `up` asks before it leaves them
+// behind.
 
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
 import { quoted } from "../../../../proto/model/note.ts";

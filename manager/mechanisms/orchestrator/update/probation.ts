@@ -1,5 +1,5 @@
-// A version is on probation until one of its tasks has run for the monitoring period. Meanwhile an update leaves half of
-// the serving tasks alone, so that a version that crashes early cannot take the service down.
+// A version is on probation until one of its tasks has run for the monitoring period. Meanwhile an update leaves half
+// of the serving tasks alone, so that a version that crashes early cannot take the service down.
 
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import type { NormalizedService, NormalizedTask } from "../../../../proto/model/objects.ts";
@@ -20,7 +20,9 @@ export interface Probation {
   readonly room: number;
   /** Whether one more may stop for the successor that it has. */
   readonly mayStop: boolean;
-  /** The slots that may still prove the version. Without any, the user has accepted their failures, so nothing waits. */
+  /**
+   * The slots that may still prove the version. Without any, the user has accepted their failures, so nothing waits.
+   */
   readonly awaited: readonly Slot[];
   readonly wake: UnixMs | null;
 }

@@ -89,7 +89,8 @@ function following(
 
 /** Whether the stored chain may serve the host until its replacement exists. */
 function mayServe(stored: Certificate, claims: readonly Claim[], now: UnixMs): boolean {
-  // Invariant: a key from a secret is never served for a host that only other services have, except as a wildcard's copy.
+  // Invariant: a key from a secret is never served for a host that only other services have, except as a wildcard's
+  // copy.
   if (stored.owner !== "") return claims.some(({ owner }) => owner === stored.owner);
   return stored.unusedSinceMs === 0 || (stored.source === claims[0]?.source && stored.expiresAtMs > now);
 }

@@ -1,5 +1,5 @@
-// Finds published ports that lead to the same target port as a route with a login or an allow-list, and so admit anyone.
-// Services from 0.4.0 may have them, so only new ones count. A route with `also-published` permits them. Pure.
+// Finds published ports that lead to the same target port as a route with a login or an allow-list, and so admit
+// anyone. Services from 0.4.0 may have them, so only new ones count. A route with `also-published` permits them. Pure.
 
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import type { RouteConfig } from "../../../../proto/gen/route-specs.ts";

@@ -20,7 +20,9 @@ export function mayAskInClear(view: ReadTx, serviceId: string, route: RouteConfi
   return exempt.some((each) => equalValues(each, plainLoginOf(route)));
 }
 
-/** By the name of an authentication service, the ports whose routes show its login page to the visitors of HTTPS routes. */
+/**
+ * By the name of an authentication service, the ports whose routes show its login page to the visitors of HTTPS routes.
+ */
 export type LoginPages = ReadonlyMap<string, readonly number[]>;
 
 export function loginPagesIn(view: ReadTx): LoginPages {

@@ -1,4 +1,5 @@
-// What a rollback keeps of a service's current protection: that of its routes, and the ports that must stay closed. Pure.
+// What a rollback keeps of a service's current protection: that of its routes, and the ports that must stay closed.
+// Pure.
 
 import { shortList } from "../../../../proto/base/text.ts";
 import type { NormalizedServiceSpec as Spec } from "../../../../proto/model/objects.ts";

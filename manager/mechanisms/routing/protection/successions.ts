@@ -1,5 +1,5 @@
-// Finds the routes that take over from others in a change. A route's name does not tell, because a change can also move,
-// split or rename it, or leave its requests to a shorter route. Pure.
+// Finds the routes that take over from others in a change. A route's name does not tell, because a change can also
+// move, split or rename it, or leave its requests to a shorter route. Pure.
 
 import type { RouteConfig } from "../../../../proto/gen/route-specs.ts";
 import type { ServiceSpec } from "../../../../proto/gen/specs.ts";

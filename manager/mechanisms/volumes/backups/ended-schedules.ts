@@ -1,5 +1,5 @@
-// Remembers the retention of schedules that have ended. One that returns with the same owner and times counts its earlier
-// backups again, so a lower retention removes them just as it does without the break.
+// Remembers the retention of schedules that have ended. One that returns with the same owner and times counts its
+// earlier backups again, so a lower retention removes them just as it does without the break.
 
 import type { BackupSchedule } from "../../../../proto/gen/backup-specs.ts";
 import type { BackupState, ScheduleState } from "../../../../proto/gen/backups.ts";

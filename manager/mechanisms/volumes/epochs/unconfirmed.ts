@@ -1,5 +1,5 @@
-// Handles the copies without an epoch on nodes that stay down during a restore's hold. Only their tasks would show whether
-// a service switched to such a copy after the backup.
+// Handles the copies without an epoch on nodes that stay down during a restore's hold. Only their tasks would show
+// whether a service switched to such a copy after the backup.
 
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { ranSinceRestore, restoreHoldOf } from "../../../../proto/model/restore.ts";

@@ -41,8 +41,8 @@ export function isIntact(tx: ReadTx, { missing, nodeId, reported }: NormalizedVo
 
 /**
  * Gives the services back to `previous`. Its new epoch also outranks an activation that the node has done but not yet
- * reported. If `previous` is not intact, the caller must know that there was none. If its node was removed, the services
- * stay with `copy` and wait, so that none starts empty.
+ * reported. If `previous` is not intact, the caller must know that there was none. If its node was removed, the
+ * services stay with `copy` and wait, so that none starts empty.
  */
 export function undoActivation(
   tx: WriteTx,

@@ -8,7 +8,9 @@ import { isHome } from "../copies.ts";
 import { activateCopy } from "./activate.ts";
 import { activationErrorOf, epochJobsOf } from "./jobs.ts";
 
-/** No staged copy has this ID, so its activation changes nothing, and succeeds only if the node has that epoch already. */
+/**
+ * No staged copy has this ID, so its activation changes nothing, and succeeds only if the node has that epoch already.
+ */
 export const WITHDRAWN = "withdrawn";
 
 /** Takes one step. Call it after every change for as long as the activation is pending. */

@@ -1,5 +1,5 @@
-// Nodes can mount different exports at one path, or under one volume name. Only those with the export that a service has
-// written to have its data. Read-only.
+// Nodes can mount different exports at one path, or under one volume name. Only those with the export that a service
+// has written to have its data. Read-only.
 
 import type { FileExport } from "../../../../proto/gen/volumes.ts";
 import type { NormalizedService, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
@@ -31,7 +31,9 @@ export function isSameExport(a: FileExport | undefined, b: FileExport | undefine
   return a.path === b.path && (isUnnamed || a.servers.some((name) => b.servers.includes(name)));
 }
 
-/** Of all the shared copies of one name, those with the service's files. Before anything is written, that is each one. */
+/**
+ * Of all the shared copies of one name, those with the service's files. Before anything is written, that is each one.
+ */
 export function onOwnExport(tx: ReadTx, service: NormalizedService, copies: Copies): Copies {
   const [first] = copies;
   if (first === undefined || copies.every(({ fileExport }) => fileExport === undefined)) return copies;

@@ -1,6 +1,6 @@
-// Keeps a task that reads a host path, or is the first to write to it, on the nodes that have files there. Any other node
-// would create an empty directory, as Compose asks it to, or has only the mount point of their disk. If no node has
-// files, the task may run anywhere.
+// Keeps a task that reads a host path, or is the first to write to it, on the nodes that have files there. Any other
+// node would create an empty directory, as Compose asks it to, or has only the mount point of their disk. If no node
+// has files, the task may run anywhere.
 
 import { cached } from "../../../../proto/base/cached.ts";
 import type { UnixMs } from "../../../../proto/base/clock.ts";

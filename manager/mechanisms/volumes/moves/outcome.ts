@@ -34,8 +34,8 @@ export function commitMove(
 }
 
 /**
- * Returns the failed move. Once the final copy has begun the source may be sealed, and only a new epoch unseals it. That
- * also makes it refuse a request to seal that is still on its way.
+ * Returns the failed move. Once the final copy has begun the source may be sealed, and only a new epoch unseals it.
+ * That also makes it refuse a request to seal that is still on its way.
  */
 export function failMove(
   tx: WriteTx,

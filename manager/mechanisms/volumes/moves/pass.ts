@@ -1,5 +1,6 @@
 // Drives volume moves: creates those of drains, advances each as far as it can go, and removes spent jobs and old
-// records. orchestrator/move-tasks.ts does what the phases require of tasks. Moves are few, so any change checks them all.
+// records. orchestrator/move-tasks.ts does what the phases require of tasks. Moves are few, so any change checks them
+// all.
 
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";

@@ -40,7 +40,9 @@ export function checkVolumeStart(tx: ReadTx, start: VolumeStart): void {
   checkStart(VOLUME_OPERATIONS, tx, { ...start, subject: subject("volume", start.volume) });
 }
 
-/** The operation that is about to change which copy of the volume is current. Those are the ones that block a restore. */
+/**
+ * The operation that is about to change which copy of the volume is current. Those are the ones that block a restore.
+ */
 export function copyChangeOf(tx: ReadTx, volume: string, ignored: readonly OperationKind[] = []): Blocker | undefined {
   return volumeBlocker(tx, { kind: "restore", volume, overrides: ignored });
 }

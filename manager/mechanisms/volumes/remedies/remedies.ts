@@ -134,7 +134,9 @@ export function explainLost(tx: ReadTx, copy: NormalizedVolumeCopy, situation: S
   return reason && `${reason}: ${adviceFor(tx, copy, situation)}`;
 }
 
-/** `whyBlocked` with the advice, unless the copy only waits for an operation, or the advice belongs to its lost home. */
+/**
+ * `whyBlocked` with the advice, unless the copy only waits for an operation, or the advice belongs to its lost home.
+ */
 export function explainBlocked(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefined {
   const reason = whyBlocked(tx, copy);
   const isSpare = relativesOf(tx, copy).some((other) => isHome(other) && (whyLost(tx, other) ?? whyBlocked(tx, other)));

@@ -127,7 +127,10 @@ export class GrpcTransport implements Transport {
     if (contact !== undefined) contact.atMs = this.#options.clock.monotonicMs();
   }
 
-  /** Reopens the streams with the current certificate. A gap during the handshake could cause an election. */
+  /**
+   * Reopens the streams with the current certificate. Each old stream carries the messages until the new one has
+   * connected, because a gap during the handshake could cause an election.
+   */
   reconnect(): void {
     for (const [id, stream] of this.#peers) this.#peers.set(id, this.#open(stream.peer, stream));
   }

@@ -102,7 +102,9 @@ export class PeerStream {
     }
   }
 
-  /** The first error is usually a dropped connection. A later one says why the peer stays away, as when it is locked. */
+  /**
+   * The first error is usually a dropped connection. A later one says why the peer stays away, as when it is locked.
+   */
   #logOnce(error: string): void {
     if (this.#causes.has(error) || this.#causes.size === CAUSES_LOGGED_MAX) return;
     this.#causes.add(error);
