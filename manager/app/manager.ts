@@ -31,6 +31,7 @@ import type { HistoryStore } from "../features/history/history-store.ts";
 import type { History } from "../features/history/types.ts";
 import { runLeaderTerms } from "./leader/term-loop.ts";
 import { type ImageLookupState, imageLookupState } from "../lifecycle/users/images/lookup-state.ts";
+import { LeaderWatch } from "./leader/leader-watch.ts";
 import { LeaderLocator } from "./leader/locator.ts";
 import { managerMembers } from "../persistence/replication/member-info.ts";
 import {
@@ -250,10 +251,17 @@ export class Manager implements GroupManager {
     group.spawn((stop) => this.#log.run(stop));
     if (this.#wasForced) group.spawn((stop) => pauseExpiriesAsLeader({ ...deps, clock }, stop));
     group.spawn((stop) => this.#historyStore.run(() => segmentSources(this.#log, this.#peers), stop));
+    const stallClock = new LeaderWatch({
+      clock,
+      log: this.#log,
+      isServing: () => this.#leadership.leading !== undefined,
+    });
+    group.spawn((stop) => stallClock.run(stop));
     group.spawn((stop) =>
       runLeaderTerms(
         {
           ...deps,
+          stallClock,
           queryTag: this.#options.queryTag,
           verifyImage: this.#options.verifyImage,
           exchangeNonce: this.#options.exchangeNonce,

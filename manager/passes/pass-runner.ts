@@ -5,6 +5,7 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
+import { StallClock, type StallSource, type Stalls } from "../operations/stall-clock.ts";
 import { type Pass, earlier } from "./pass.ts";
 import { Resync } from "./resync.ts";
 import type { StoreEvent } from "../persistence/store/events.ts";
@@ -22,6 +23,8 @@ const RESYNC_INTERVAL_RUNS = 10;
 export interface PassRunnerOptions {
   readonly passes: readonly Pass[];
   readonly logger: Logger;
+  /** Without it, as in a simulation, the clock starts at the first run and has no outages. */
+  readonly stallClock?: StallSource;
   /** If true, exceptions from passes propagate. */
   readonly strict: boolean;
   readonly onFailure?: (passName: string) => void;
@@ -35,6 +38,7 @@ export interface RunResult {
 
 export class PassRunner {
   readonly #options: PassRunnerOptions;
+  readonly #stallClock: StallSource;
   /** Retry times of failed passes, by name. */
   readonly #retries = new Map<string, UnixMs>();
   /** Pending resyncs: one for all passes at the start of a term, and one for each failed pass. */
@@ -44,6 +48,7 @@ export class PassRunner {
 
   constructor(options: PassRunnerOptions) {
     this.#options = options;
+    this.#stallClock = options.stallClock ?? new StallClock();
   }
 
   /** Number of times that a pass threw. */
@@ -67,9 +72,10 @@ export class PassRunner {
     const { logger, passes } = this.#options;
     for (const pass of passes) this.#retry(pass, { tx, now });
     this.#feedResync(tx);
+    const stalls = this.#stallClock.read(now);
     const times = passes.map((pass, position) => {
       const mark = tx.mark();
-      const next = this.#runPass(pass, { tx, now });
+      const next = this.#runPass(pass, tx, stalls);
       const events = tx.eventsSince(mark);
       if (events.length === 0) return next;
       logger.debug("a pass made changes", { pass: pass.name, changes: events.length });
@@ -101,11 +107,12 @@ export class PassRunner {
     if (first.resync.isOver) this.#resyncs.shift();
   }
 
-  #runPass(pass: Pass, run: { readonly tx: WriteTx; readonly now: UnixMs }): UnixMs | null {
+  #runPass(pass: Pass, tx: WriteTx, stalls: Stalls): UnixMs | null {
     const { logger, strict } = this.#options;
-    const { tx, now } = run;
+    const { now } = stalls;
+    const limit = pass.carriesOn === true ? CHANGES_MAX : CHANGES_MAX / 2;
     try {
-      const next = tx.nested(() => pass.run(tx, now, pass.carriesOn === true ? CHANGES_MAX : CHANGES_MAX / 2));
+      const next = tx.nested(() => pass.run(tx, now, limit, stalls));
       return earlier([next, this.#retries.get(pass.name) ?? null]);
     } catch (error) {
       if (strict) throw error;

@@ -2,6 +2,7 @@
 // one store transaction.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
+import type { Stalls } from "../operations/stall-clock.ts";
 import type { StoreEvent } from "../persistence/store/events.ts";
 import type { WriteTx } from "../persistence/store/tx.ts";
 
@@ -22,15 +23,20 @@ export interface Pass {
   observe(event: StoreEvent): void;
   /**
    * Reconciles the dirty objects. It must check `tx.fits(limit, ...)` before each step and leave dirty what does not
-   * fit. Returns the time of its next run (`now` if it stopped early), or null.
+   * fit. Returns the time of its next run (`now` if it stopped early), or null. `stalls` is the stall clock at `now`.
    */
-  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null;
+  run(tx: WriteTx, now: UnixMs, limit: number, stalls: Stalls): UnixMs | null;
 }
 
 /** The arguments of `Pass.run` that each of its steps needs. */
 export interface Run {
   readonly now: UnixMs;
   readonly limit: number;
+}
+
+/** A run whose steps have stall limits. */
+export interface TimedRun extends Run {
+  readonly stalls: Stalls;
 }
 
 /** Generates ids. It is injected so that a seed reproduces a run. */

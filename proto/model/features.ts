@@ -191,6 +191,8 @@ export const FEATURES: readonly Feature[] = [
     ],
     otherwise: "leave out at first",
   },
+  // An older manager drops it, and the deploy then counts the time without a leader, as that manager does.
+  { level: 5, what: "a deploy's default timeout", fields: ["Deployment.hasDefaultTimeout?"], otherwise: "store" },
   { level: 5, what: "--anonymous-volumes", fields: ["ServiceSpec.anonymousVolumes?"], otherwise: "refuse" },
   // An older manager drops them, and the node reports them again in its next session.
   {

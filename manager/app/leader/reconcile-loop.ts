@@ -12,6 +12,7 @@ import { DurationHistogram, type MetricFamily, counter } from "../../../proto/mo
 import { AnnouncePass } from "../../features/alerts/announce.ts";
 import { AlertPass } from "../../features/alerts/alert-pass.ts";
 import { AllocatePass } from "../../mechanisms/allocator/allocate.ts";
+import type { StallSource } from "../../operations/stall-clock.ts";
 import { CertificatePass } from "../../features/certificates/pass.ts";
 import { Advisor } from "../../features/autoscale/advisor.ts";
 import { AutoscalePass } from "../../features/autoscale/autoscale-pass.ts";
@@ -127,6 +128,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
 export interface ReconcileLoopOptions extends RollbackDeps, NodeReports {
   readonly store: Store;
   readonly clock: Clock;
+  readonly stallClock: StallSource;
   readonly random: Random;
   readonly logger: Logger;
   readonly advisor?: Advisor;
@@ -175,7 +177,7 @@ export class ReconcileLoop {
    * fails.
    */
   async run(signal: AbortSignal): Promise<void> {
-    const { store, clock, logger, random, routerReports, strict } = this.#options;
+    const { store, clock, logger, random, routerReports, stallClock, strict } = this.#options;
     const openRequests = routerReports && new OpenRequests(() => routerReports.routerIds());
     const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
     while (!signal.aborted) {
@@ -186,7 +188,13 @@ export class ReconcileLoop {
         () => random.float(),
         { ...this.#options, canaries, openRequests },
       );
-      const runner = new PassRunner({ passes, logger, strict, onFailure: (name) => this.failedPasses.add(name) });
+      const runner = new PassRunner({
+        passes,
+        logger,
+        stallClock,
+        strict,
+        onFailure: (name) => this.failedPasses.add(name),
+      });
       runner.showAll(store.view());
       const unsubscribe = store.subscribe((commit) => {
         runner.observe(commit.events);

@@ -75,6 +75,7 @@ import { sendHeartbeats } from "../../features/readiness/heartbeat.ts";
 import { simulateService, simulateDrain } from "../../features/simulation/dry-run.ts";
 import { ManagerReplacer } from "../../lifecycle/membership/replacement/replacer.ts";
 import { RoleManager } from "../../lifecycle/membership/role-manager.ts";
+import type { StallSource } from "../../operations/stall-clock.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import { authorizeControl } from "../../control/authorize-control.ts";
 import type { AdmissionDeps } from "../../lifecycle/users/images/admit.ts";
@@ -98,6 +99,7 @@ export interface LeaderServicesOptions {
   readonly imageExporter?: ImageExporter | undefined;
   readonly audit?: Audit | undefined;
   readonly clock: Clock;
+  readonly stallClock: StallSource;
   readonly random: Random;
   readonly logger: Logger;
   /** If true, a pass that throws stops the manager. */
@@ -133,7 +135,7 @@ export class LeaderServices {
   readonly #joining = new Set<string>();
 
   constructor(options: LeaderServicesOptions) {
-    const { clock, log, logger, probe, probeHost, probeLock, random, store } = options;
+    const { clock, log, logger, probe, probeHost, probeLock, random, stallClock, store } = options;
     const { advertiseAddr: ownAddr = log.self.addr } = options;
     const streams = new StreamBroker({ clock, random });
     this.#options = options;
@@ -148,6 +150,7 @@ export class LeaderServices {
       advisor,
       store,
       clock,
+      stallClock,
       random,
       whyImageIsLost,
       routerReports: {
@@ -218,7 +221,7 @@ export class LeaderServices {
       predictEach: (signal) => predictEach(whatIf, signal),
     };
     this.#imageChecks = { ...options, managerTags: () => this.imageSources.locations.managerTags() };
-    this.#runLeases = new RunLeases({ clock, store });
+    this.#runLeases = new RunLeases({ clock, stallClock, store });
     const beforeDemotion: BeforeDemotion = (nodeId, signal) => awaitFileCopies(this.#transfers, nodeId, signal);
     const reboots: RebootDeps = {
       store: signing,
@@ -271,6 +274,7 @@ export class LeaderServices {
     this.#maintenance = new MaintenanceLoop({
       store,
       clock,
+      stallClock,
       log,
       logger: logger.child("maintenance"),
       sessionIdOf: (nodeId) => this.dispatcher.sessionIdOf(nodeId),
@@ -311,7 +315,7 @@ export class LeaderServices {
 
   /** Resolves after `end`. Rejects if an assertion fails, or in strict mode if a pass fails. */
   async run(): Promise<void> {
-    const { clock, log, logger, random, store } = this.#options;
+    const { clock, log, logger, random, stallClock, store } = this.#options;
     const group = new Group(this.signal);
     const stopAuditing = auditExpiries(store, this.#options.audit);
     const joining = this.#joining;
@@ -324,7 +328,9 @@ export class LeaderServices {
     group.spawn((stop) => this.#runLeases.run(stop));
     group.spawn((stop) => this.#maintenance.run(stop));
     group.spawn((stop) => roles.run(stop));
-    group.spawn((stop) => new ManagerReplacer({ store, log, clock, logger: logger.child("roles") }).run(stop));
+    group.spawn((stop) =>
+      new ManagerReplacer({ store, log, clock, stallClock, logger: logger.child("roles") }).run(stop),
+    );
     group.spawn((stop) => driveRotations({ store, clock, random, logger: logger.child("ca") }, stop));
     group.spawn((stop) => this.#imageCopier.run(stop));
     group.spawn((stop) => this.#imageNamer.run(stop));
@@ -352,7 +358,7 @@ export class LeaderServices {
       group.spawn((stop) => backups.run(stop));
     }
     if (redis !== undefined) group.spawn((stop) => shipEvents({ redis, history, store, clock, random, logger }, stop));
-    group.spawn((stop) => checkClusterDaily({ ...this.#clusterChecks, logger }, stop));
+    group.spawn((stop) => checkClusterDaily({ ...this.#clusterChecks, stallClock, logger }, stop));
     group.spawn((stop) => sendHeartbeats(this.#options, stop));
     group.spawn((stop) => checkImagesDaily(this.#imageChecks, stop));
     group.spawn((stop) => announceRouters({ ...this.#options, routers: this.dispatcher.routerReports }, stop));

@@ -195,7 +195,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
 export const deployment: Mask<Deployment> = maskOf<Deployment>()(
   [
     ...(["id", "stack", "number", "requestId", "author", "isRemoval", "state", "timeoutMs", "deadlineAtMs"] as const),
-    ...(["noRollback", "failedTaskId"] as const),
+    ...(["hasDefaultTimeout", "noRollback", "failedTaskId"] as const),
   ],
   { meta, reason: progressText, why: reasonMask },
 );

@@ -20,7 +20,7 @@ const REPEAT_MS = 5_000;
 /** Called after each change to the cluster or a node, and periodically. */
 export type Driver = (update: <T>(decide: (run: Run) => T) => Promise<T>, signal: AbortSignal) => Promise<void>;
 
-export interface MaintenanceLoopDeps extends Pick<Leader, "problems"> {
+export interface MaintenanceLoopDeps extends Pick<Leader, "problems" | "stallClock"> {
   readonly store: Store;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -44,13 +44,12 @@ export class MaintenanceLoop {
   }
 
   run(signal: AbortSignal): Promise<void> {
-    const { clock, drivers, log, problems, sessionIdOf, store } = this.#deps;
-    const startedMs = clock.monotonicMs();
+    const { clock, drivers, log, problems, sessionIdOf, stallClock, store } = this.#deps;
     const leader: Leader = {
       hasSession: (nodeId) => sessionIdOf(nodeId) !== undefined,
       problems,
       members: () => log.members(),
-      ageMs: () => clock.monotonicMs() - startedMs,
+      stallClock,
       networkProblems: (step) => this.#networkProblems(step),
       healthyForMs: (step, isHealthy) => this.#healthyForMs(step, isHealthy),
       handOver: (nodeId) => {

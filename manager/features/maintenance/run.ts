@@ -13,10 +13,9 @@ import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { maintenanceOf } from "../../../proto/model/maintenance/state.ts";
 import { theCluster } from "../../persistence/store/lookups.ts";
 import type { MemberView } from "../../persistence/replication/group-log.ts";
+import type { StallSource } from "../../operations/stall-clock.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 
-/** Nodes need this long to reconnect to a new leader. */
-const RECONNECT_MS = 30_000;
 const MESSAGE_LENGTH_MAX = 1_000;
 
 export interface Problem {
@@ -27,8 +26,8 @@ export interface Problem {
 
 /** What only the current leader knows or can do. Nothing here waits. */
 export interface Leader {
+  readonly stallClock: StallSource;
   members(): readonly MemberView[];
-  ageMs(): number;
   hasSession(nodeId: string): boolean;
   /** Those of the node's routes, and the passes that have failed under this leader. */
   problems(nodeId: string): readonly Problem[];
@@ -84,7 +83,8 @@ export function progressOf(view: ReadTx, node: NormalizedNode | undefined): Prog
 /** Whether no step has changed its state for this long. */
 export function isStalled({ leader, tx }: Run, limitMs: number): boolean {
   const { sinceMs, steps } = current(tx);
-  return leader.ageMs() >= RECONNECT_MS && tx.atMs - Math.max(sinceMs, ...steps.map((step) => step.sinceMs)) >= limitMs;
+  const fromMs = Math.max(sinceMs, ...steps.map((step) => step.sinceMs));
+  return tx.atMs >= leader.stallClock.read(tx.atMs).deadline({ fromMs, limitMs });
 }
 
 function shorten(text: string): string {

@@ -1,8 +1,9 @@
 // Removes the job of a `service run` once its client or its service is gone. Leases are not stored: a new leader gives
 // every job a full one.
 
-import type { Clock } from "../../../proto/base/clock.ts";
+import type { Clock, UnixMs } from "../../../proto/base/clock.ts";
 import { unlessCode } from "../../../proto/base/errors.ts";
+import type { StallSource } from "../../operations/stall-clock.ts";
 import { liveService } from "../../persistence/store/lookups.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import { WorkerLoop } from "../../persistence/store/worker-loop.ts";
@@ -14,13 +15,14 @@ const CHECK_MS = 1_000;
 
 interface LeaseDeps {
   readonly clock: Clock;
+  readonly stallClock: StallSource;
   readonly store: Store;
 }
 
 export class RunLeases {
   readonly #deps: LeaseDeps;
-  /** By job ID, in monotonic time. */
-  readonly #leases = new Map<string, { endMs: number }>();
+  /** By job ID. */
+  readonly #leases = new Map<string, { fromMs: UnixMs; limitMs: number }>();
 
   constructor(deps: LeaseDeps) {
     this.#deps = deps;
@@ -29,10 +31,11 @@ export class RunLeases {
   /** Returns a function to call if the client's connection closes. A later renewal makes it ineffective. */
   renew(jobId: string): () => void {
     const { clock, store } = this.#deps;
-    const lease = { endMs: clock.monotonicMs() + LEASE_MS };
+    const lease = { fromMs: clock.now(), limitMs: LEASE_MS };
     if (liveService(store.view(), jobId) !== undefined) this.#leases.set(jobId, lease);
     return () => {
-      lease.endMs = clock.monotonicMs() + RECONNECT_MS;
+      lease.fromMs = clock.now();
+      lease.limitMs = RECONNECT_MS;
     };
   }
 
@@ -42,12 +45,14 @@ export class RunLeases {
   }
 
   async #removeAbandoned(loop: WorkerLoop): Promise<void> {
-    const { clock, store } = this.#deps;
+    const { clock, stallClock, store } = this.#deps;
     for (const id of this.#leases.keys()) if (liveService(store.view(), id) === undefined) this.#leases.delete(id);
     for (const { id, spec } of store.view().services.byState("one-off")) {
       loop.wakeWithin(CHECK_MS);
       if (!this.#leases.has(id)) this.renew(id);
-      const hasClient = (this.#leases.get(id)?.endMs ?? 0) > clock.monotonicMs();
+      const lease = this.#leases.get(id);
+      const stalls = stallClock.read(clock.now());
+      const hasClient = lease !== undefined && stalls.now < stalls.deadline(lease);
       if (hasClient && liveService(store.view(), spec.task.oneOff?.serviceId ?? "") !== undefined) continue;
       await store
         .update((tx) => {

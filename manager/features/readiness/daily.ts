@@ -7,6 +7,7 @@ import { truncate } from "../../../proto/base/text.ts";
 import type { Risk } from "../../../proto/gen/readiness.ts";
 import { isMaintenanceActive, maintenanceOf } from "../../../proto/model/maintenance/state.ts";
 import { isDown } from "../../../proto/model/node.ts";
+import type { StallSource } from "../../operations/stall-clock.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";
 import { WorkerLoop } from "../../persistence/store/worker-loop.ts";
 import { hasOwnAlert } from "./alerts.ts";
@@ -14,7 +15,7 @@ import { type CheckDeps, findRisks, isGone } from "./check.ts";
 import { changeCheck, storedCheck } from "./stored.ts";
 
 const EVERY_MS = 86_400_000;
-/** Lets nodes report after an election or maintenance. Those that have not connected get longer. */
+/** Lets nodes report after an outage or maintenance. Those that have not connected get longer. */
 const SETTLE_MS = 10_000;
 const RECONNECT_MS = 120_000;
 const RETRY_MS = 600_000;
@@ -22,17 +23,24 @@ const RETRY_MS = 600_000;
 const STORED_MAX = 100;
 const STORED_TEXT_MAX = 450;
 
-export function checkClusterDaily(deps: CheckDeps & { readonly logger: Logger }, signal: AbortSignal): Promise<void> {
-  const { clock, logger, store } = deps;
+interface DailyDeps extends CheckDeps {
+  readonly stallClock: StallSource;
+  readonly logger: Logger;
+}
+
+export function checkClusterDaily(deps: DailyDeps, signal: AbortSignal): Promise<void> {
+  const { clock, logger, stallClock, store } = deps;
   const loop = new WorkerLoop(deps);
   const isInMaintenance = (): boolean => isMaintenanceActive(maintenanceOf(store.view()));
-  let disturbedMs = clock.monotonicMs();
+  let maintainedMs = -Infinity;
   const isSettled = (): boolean => {
     const isConnecting = store
       .view()
       .nodes.all()
       .some((node) => !isDown(node) && deps.hasSession?.(node.id) === false);
-    return clock.monotonicMs() - disturbedMs >= (isConnecting ? RECONNECT_MS : SETTLE_MS);
+    const { now, resumedAtMs } = stallClock.read(clock.now());
+    const calmMs = Math.min(now - resumedAtMs, clock.monotonicMs() - maintainedMs);
+    return calmMs >= (isConnecting ? RECONNECT_MS : SETTLE_MS);
   };
   const step = async (stop: AbortSignal): Promise<void> => {
     const { daily, dueAtMs } = storedCheck(store.view());
@@ -50,7 +58,7 @@ export function checkClusterDaily(deps: CheckDeps & { readonly logger: Logger },
     const startedMs = clock.monotonicMs();
     try {
       const risks = await findRisks(deps, stop);
-      if (disturbedMs < startedMs) await store.update((tx) => record(tx, risks));
+      if (maintainedMs < startedMs) await store.update((tx) => record(tx, risks));
     } catch (error) {
       if (stop.aborted || !isSwarmError(error)) throw error;
       logger.warn("failed to store the cluster check; retrying", { error: error.message });
@@ -62,7 +70,7 @@ export function checkClusterDaily(deps: CheckDeps & { readonly logger: Logger },
     onCommit: (events) => {
       for (const { kind, object, old } of events)
         if (kind === "cluster" && [object.maintenance, old?.maintenance].some(isMaintenanceActive))
-          disturbedMs = clock.monotonicMs();
+          maintainedMs = clock.monotonicMs();
     },
     step,
   });

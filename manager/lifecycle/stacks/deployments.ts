@@ -53,8 +53,11 @@ export function withDeploymentState(
   state: DeploymentState,
   now: UnixMs,
 ): NormalizedDeployment {
-  const leastMs = state === DeploymentState.DEPLOYING ? 0 : DEPLOY_TIMEOUT_MS;
-  return { ...deployment, state, deadlineAtMs: now + Math.max(leastMs, deployment.timeoutMs) };
+  return { ...deployment, state, deadlineAtMs: now + stateTimeoutMs(deployment, state) };
+}
+
+export function stateTimeoutMs({ timeoutMs }: NormalizedDeployment, state: DeploymentState): number {
+  return state === DeploymentState.DEPLOYING ? timeoutMs : Math.max(DEPLOY_TIMEOUT_MS, timeoutMs);
 }
 
 export function failedDeployment(deployment: NormalizedDeployment, reason: Note, now: UnixMs): NormalizedDeployment {

@@ -10,7 +10,8 @@ import { slotLabel } from "../../../proto/model/task/name.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, currentPlan, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { isPlaceholder } from "../../../proto/model/volume/move.ts";
-import { type NewId, type Pass, type Run, type StepResult, earlier, visit } from "../../passes/pass.ts";
+import type { Stalls } from "../../operations/stall-clock.ts";
+import { type NewId, type Pass, type StepResult, type TimedRun, earlier, visit } from "../../passes/pass.ts";
 import { isAheadOfFollowed } from "../placement/followers.ts";
 import { predecessorOf, stopsBefore } from "../placement/standby.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
@@ -52,16 +53,16 @@ export class HandoverPass implements Pass {
     if (replaces !== "" && wantsToRun(desiredState)) this.#dirty.add(slotKey(event.object));
   }
 
-  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+  run(tx: WriteTx, now: UnixMs, limit: number, stalls: Stalls): UnixMs | null {
     for (const [key, at] of this.#open) if (this.#hasChanged || (at !== null && at <= now)) this.#dirty.add(key);
     if (this.#hasChanged) this.#atMinimum.clear();
     this.#hasChanged = false;
-    return visit(tx, this.#dirty, (key) => this.#slot(tx, key, { now, limit }))
+    return visit(tx, this.#dirty, (key) => this.#slot(tx, key, { now, limit, stalls }))
       ? earlier([...this.#open.values()])
       : now;
   }
 
-  #slot(tx: WriteTx, key: string, run: Run): StepResult {
+  #slot(tx: WriteTx, key: string, run: TimedRun): StepResult {
     this.#open.delete(key);
     const { current: standby, outgoing } = slotOf(tx, key) ?? {};
     const service = standby === undefined ? undefined : tx.services.get(standby.serviceId);
@@ -89,7 +90,7 @@ export class HandoverPass implements Pass {
       if (isMove) this.#atMinimum.add(service.id);
       return tx.tasks.byService(service.id).length;
     }
-    const until = sparedUntil(tx, { current: standby, outgoing }, run.now);
+    const until = sparedUntil(tx, { current: standby, outgoing }, run.stalls);
     if (until === undefined) return stopTask(tx, outgoing, run.limit) ? 1 : "full";
     this.#open.set(key, until);
     return tx.tasks.byService(service.id).length;

@@ -11,7 +11,8 @@ import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { hasRegistered } from "../../../proto/model/registered.ts";
 import { isGlobal } from "../../../proto/model/service/mode.ts";
 import { isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
-import { type Pass, type StepResult, visit } from "../../passes/pass.ts";
+import type { Stalls } from "../../operations/stall-clock.ts";
+import { type Pass, type StepResult, type TimedRun, visit } from "../../passes/pass.ts";
 import { removeNodeRecordingKey } from "../../persistence/store/former-managers.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
@@ -21,6 +22,10 @@ import { rebootingNodeId } from "../volumes/reboot-hold.ts";
 import { isAwaitedWriter } from "../volumes/writers.ts";
 import { awaitsBootUntil } from "./host-shutdown.ts";
 
+interface PruneRun extends TimedRun {
+  readonly afterMs: number;
+}
+
 export class PrunePass implements Pass {
   readonly name = "prune";
   readonly #dirty = new Set<string>();
@@ -28,8 +33,6 @@ export class PrunePass implements Pass {
   readonly #lost = new Set<string>();
   /** When to recheck each down node, keyed by node ID. */
   readonly #wakes = new WakeTimes();
-  /** Deadlines for nodes that never registered, counted from when this leader could first accept them. */
-  readonly #expected = new Map<string, UnixMs>();
   #everything = false;
 
   observe(event: StoreEvent): void {
@@ -40,28 +43,21 @@ export class PrunePass implements Pass {
     } else if (event.kind === "cluster") this.#everything = true;
   }
 
-  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+  run(tx: WriteTx, now: UnixMs, limit: number, stalls: Stalls): UnixMs | null {
     if (this.#everything) for (const { id } of tx.nodes.all()) this.#dirty.add(id);
     this.#everything = false;
     this.#wakes.moveDue(now, this.#dirty);
     const [cluster] = tx.clusters.all();
     const afterMs = cluster?.spec.nodePruneAfterMs ?? 0;
-    const seen = visit(tx, this.#dirty, (id) => this.#node(tx, id, { afterMs, limit, now }));
+    const seen = visit(tx, this.#dirty, (id) => this.#node(tx, id, { afterMs, limit, now, stalls }));
     return seen ? this.#wakes.next() : now;
   }
 
-  #node(
-    tx: WriteTx,
-    id: string,
-    run: { readonly afterMs: number; readonly limit: number; readonly now: UnixMs },
-  ): StepResult {
+  #node(tx: WriteTx, id: string, run: PruneRun): StepResult {
     this.#wakes.delete(id);
     this.#lost.delete(id);
     const node = tx.nodes.get(id);
-    if (node === undefined) {
-      this.#expected.delete(id);
-      return 1;
-    }
+    if (node === undefined) return 1;
     const at = this.#endOf(tx, node, run);
     if (at > run.now) {
       if (at !== Infinity) this.#wakes.set(id, at);
@@ -73,14 +69,10 @@ export class PrunePass implements Pass {
   }
 
   /** Returns when to remove the node, or Infinity if it stays. */
-  #endOf(tx: ReadTx, node: NormalizedNode, run: { readonly afterMs: number; readonly now: UnixMs }): UnixMs {
+  #endOf(tx: ReadTx, node: NormalizedNode, run: PruneRun): UnixMs {
     const { id, managerStatus, status } = node;
-    if (!hasRegistered(node) && managerStatus === undefined) {
-      const at = this.#expected.get(id) ?? run.now + DEFAULTS.registerWithinMs;
-      this.#expected.set(id, at);
-      return at;
-    }
-    this.#expected.delete(id);
+    if (!hasRegistered(node) && managerStatus === undefined)
+      return run.stalls.deadline({ fromMs: node.meta.updatedAtMs, limitMs: DEFAULTS.registerWithinMs });
     if (run.afterMs === 0 || !isLostWorker(node) || id === rebootingNodeId(tx)) return Infinity;
     this.#lost.add(id);
     return Math.max((status.downAtMs ?? run.now) + run.afterMs, awaitedOn(tx, node));

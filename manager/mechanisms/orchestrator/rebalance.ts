@@ -7,6 +7,7 @@ import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { REBALANCE_CAUSE, movesStopFirst } from "../../../proto/model/service/move-plan.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { isServing, wantsToRun } from "../../../proto/model/task/state.ts";
+import type { Stalls } from "../../operations/stall-clock.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../../passes/pass.ts";
 import { LoadBook } from "../placement/load-book.ts";
 import { whyImmovable, nextMove } from "./rebalance-plan.ts";
@@ -26,6 +27,7 @@ interface Run {
   readonly book: LoadBook;
   readonly now: UnixMs;
   readonly limit: number;
+  readonly stalls: Stalls;
 }
 
 export class RebalancePass implements Pass {
@@ -59,7 +61,7 @@ export class RebalancePass implements Pass {
     }
   }
 
-  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+  run(tx: WriteTx, now: UnixMs, limit: number, stalls: Stalls): UnixMs | null {
     this.#wakes.moveDue(now, this.#dirty);
     if (this.#dirty.size === 0) return this.#wakes.next();
     // Services take their turns in the same order as in a plan.
@@ -67,7 +69,9 @@ export class RebalancePass implements Pass {
     const book = this.#moving.size === 0 ? undefined : (this.#book ?? LoadBook.unread(tx));
     this.#book = book;
     if (book?.sync(tx) === false) return now;
-    const seen = visit(tx, this.#dirty, (id) => (book === undefined ? 1 : this.#service(tx, id, { book, now, limit })));
+    const seen = visit(tx, this.#dirty, (id) =>
+      book === undefined ? 1 : this.#service(tx, id, { book, now, limit, stalls }),
+    );
     return seen ? this.#wakes.next() : now;
   }
 
@@ -135,7 +139,7 @@ export class RebalancePass implements Pass {
     { service, coming }: { readonly service: NormalizedService; readonly coming: NormalizedTask },
     run: Run,
   ): boolean {
-    const until = Math.min(progressAt(coming), run.now) + MOVE_MS_MAX;
+    const until = run.stalls.deadline({ fromMs: progressAt(coming), limitMs: MOVE_MS_MAX });
     if (until > run.now) {
       this.#wakes.set(service.id, until);
       return true;

@@ -3,7 +3,8 @@
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { isTerminal, isServing } from "../../../proto/model/task/state.ts";
-import { type Pass, type StepResult, earlier, visit } from "../../passes/pass.ts";
+import type { Stalls } from "../../operations/stall-clock.ts";
+import { type Pass, type StepResult, type TimedRun, earlier, visit } from "../../passes/pass.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import { slotKey } from "../../persistence/store/slot-name.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";
@@ -25,14 +26,14 @@ export class SucceedPass implements Pass {
     if (event.kind === "task") this.#dirty.add(slotKey(event.object));
   }
 
-  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+  run(tx: WriteTx, now: UnixMs, limit: number, stalls: Stalls): UnixMs | null {
     for (const [key, at] of this.#spared) if (at !== null && at <= now) this.#dirty.add(key);
-    return visit(tx, this.#dirty, (key) => this.#slot(tx, key, { now, limit }))
+    return visit(tx, this.#dirty, (key) => this.#slot(tx, key, { now, limit, stalls }))
       ? earlier([...this.#spared.values()])
       : now;
   }
 
-  #slot(tx: WriteTx, key: string, { now, limit }: { readonly now: UnixMs; readonly limit: number }): StepResult {
+  #slot(tx: WriteTx, key: string, { limit, stalls }: TimedRun): StepResult {
     this.#spared.delete(key);
     const slot = slotOf(tx, key);
     if (slot?.outgoing !== undefined) {
@@ -42,7 +43,7 @@ export class SucceedPass implements Pass {
       // restarted.
       const service = tx.services.get(current.serviceId);
       const isBack = service !== undefined && (isReverting(tx, slot, service) || isSuspended(slot, service));
-      const until = isBack ? undefined : sparedUntil(tx, { current, outgoing }, now);
+      const until = isBack ? undefined : sparedUntil(tx, { current, outgoing }, stalls);
       if (until !== undefined) this.#spared.set(key, until);
       else if (!stopTask(tx, isBack ? current : outgoing, limit)) return "full";
     }

@@ -14,6 +14,8 @@ export interface GroupLog extends Proposer {
   readonly isRemoved: boolean;
   /** The error from the last write, while this member's disk is full. */
   readonly diskFull: string | undefined;
+  /** Whether this member knows that no change can be committed, although there may be a leader. */
+  readonly isBlocked: boolean;
   status(): LeadershipState;
   members(): readonly MemberView[];
   /** Calls the listener when leadership, membership or `isRemoved` changes. Returns a function that unsubscribes. */

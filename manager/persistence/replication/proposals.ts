@@ -72,6 +72,11 @@ export class Proposals {
     return this.#flights.length;
   }
 
+  /** Whether proposals are rejected because an earlier one timed out and is still not committed. */
+  get isStuck(): boolean {
+    return this.#unknown !== undefined;
+  }
+
   propose(changes: StoreChanges, onCommit: OnCommit): Promise<ProposalResult> {
     const bytes = encodeStored(changes);
     const rejection = this.#rejection(bytes.length);

@@ -163,6 +163,11 @@ export class ReplicatedLog implements Proposer {
     return { role, term: status.hard.term, leader };
   }
 
+  /** Whether this member knows that no change can be committed, although there may be a leader. */
+  get isBlocked(): boolean {
+    return this.#proposals.isStuck || this.#diskObstacle() !== undefined;
+  }
+
   members(): readonly MemberView[] {
     return viewMembers(this.#groupState(this.#loop.node.status()));
   }

@@ -28,6 +28,7 @@ import { ManualClock } from "../time/manual-clock.ts";
 import { LOCAL, clientOf } from "./network-control.ts";
 import { type CommandOutcome, runCommand } from "../cli/run-command.ts";
 import { OPERATIONS } from "../../../manager/app/leader/operations.ts";
+import type { StallClock } from "../../../manager/operations/stall-clock.ts";
 
 const ROUNDS_MAX = 2_000;
 
@@ -84,8 +85,8 @@ export class BackupCluster extends EpochCluster {
     return this.reportsCreation ? (this.view.volumes.get(id)?.createdAtMs ?? 1) : undefined;
   }
 
-  override newLeader(): void {
-    super.newLeader();
+  override newLeader(stallClock?: StallClock): void {
+    super.newLeader(stallClock);
     this.#term.abort();
     this.#term = new AbortController();
     void new BackupWorker({

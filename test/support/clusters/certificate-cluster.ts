@@ -6,6 +6,7 @@ import { certificateStatus } from "../../../manager/mechanisms/routing/certifica
 import type { ClusterControl } from "../../../manager/mechanisms/calls/cluster-control.ts";
 import { createControl } from "../../../manager/control/create-control.ts";
 import { ReconcileLoop } from "../../../manager/app/leader/reconcile-loop.ts";
+import { StallClock } from "../../../manager/operations/stall-clock.ts";
 import type { Store } from "../../../manager/persistence/store/store.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
@@ -59,7 +60,9 @@ export class CertificateCluster {
       ...setup,
     });
     this.#leader = new Group(new AbortController().signal);
-    this.#leader.spawn((signal) => new ReconcileLoop({ ...deps, strict: true }).run(signal));
+    this.#leader.spawn((signal) =>
+      new ReconcileLoop({ ...deps, stallClock: new StallClock(), strict: true }).run(signal),
+    );
     this.#leader.spawn((signal) => issuer.run(signal));
   }
 

@@ -10,6 +10,7 @@ import { leaderPasses } from "../../../manager/app/leader/reconcile-loop.ts";
 import { allocateSubnets, poolsOf } from "../../../manager/mechanisms/addresses/subnets.ts";
 import { CanaryObserver } from "../../../manager/mechanisms/orchestrator/canary/observer.ts";
 import type { OpenRequests } from "../../../manager/mechanisms/orchestrator/open-requests.ts";
+import { StallClock } from "../../../manager/operations/stall-clock.ts";
 import { Store } from "../../../manager/persistence/store/store.ts";
 import type { ReadTx, WriteTx } from "../../../manager/persistence/store/tx.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
@@ -76,6 +77,8 @@ export class FakeCluster {
   advisor: Advisor = new Advisor();
   /** For the next leader. Without it, a scale-down waits for no router. */
   openRequests: OpenRequests | undefined;
+  /** The current leader's. */
+  stallClock: StallClock = new StallClock();
   #runner: PassRunner;
   #ids = 0;
   #next: number | null = null;
@@ -92,11 +95,19 @@ export class FakeCluster {
   }
 
   /** Switches to a new leader with no in-memory state. */
-  newLeader(): void {
+  newLeader(stallClock: StallClock = new StallClock()): void {
+    this.stallClock = stallClock;
     this.advisor = new Advisor();
     this.canaries = new CanaryObserver();
     this.#runner = this.#makeRunner();
     this.#runner.observe(allCreateEvents(this.view));
+  }
+
+  /** Lets time pass without a leader. The next one has either seen the outage or just started. */
+  loseLeader(ms: number, next: "witness" | "restarted"): void {
+    this.stallClock.skip({ fromMs: this.nowMs, toMs: this.nowMs + ms });
+    this.nowMs += ms;
+    this.newLeader(next === "witness" ? this.stallClock : undefined);
   }
 
   commit<T>(fn: (tx: WriteTx) => T): T {
@@ -283,7 +294,7 @@ export class FakeCluster {
       openRequests: this.openRequests,
       ...this.reports,
     });
-    return new PassRunner({ passes, logger: silentLogger, strict: true });
+    return new PassRunner({ passes, stallClock: this.stallClock, logger: silentLogger, strict: true });
   }
 
   #nextState(task: NormalizedTask): State | undefined {

@@ -61,7 +61,7 @@ export class RebootCluster extends EpochCluster {
     const driver = rebootDriver(this.#deps());
     const leader: Leader = {
       members: () => this.#members(),
-      ageMs: () => Infinity,
+      stallClock: this.stallClock,
       hasSession: () => true,
       problems: () => [],
       networkProblems: () => [],

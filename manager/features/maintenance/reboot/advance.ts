@@ -144,9 +144,10 @@ function verify(run: RebootRun, step: MaintenanceStep, node: NormalizedNode): Ne
   if (progressOf(tx, node) === Progress.FAILED) return [Step.FAILED, host?.error ?? ""];
   const hasBooted = host !== undefined && host.bootId !== hostOrder?.bootId;
   const lack = hasBooted ? judge(run, step, monitorMs, whyNotRecovered(tx, services)) : "it has not booted";
-  const deadline = (step.baseline?.atMs ?? 0) + RETURN_MINUTES * 60_000 + (hasBooted ? monitorMs : 0);
+  const limitMs = RETURN_MINUTES * 60_000 + (hasBooted ? monitorMs : 0);
+  const deadline = run.leader.stallClock.read(tx.atMs).deadline({ fromMs: step.baseline?.atMs ?? 0, limitMs });
   if (lack === undefined) return [Step.DONE];
-  if (tx.atMs >= deadline && isStalled(run, 0)) return [Step.FAILED, `${lack} after ${RETURN_MINUTES} minutes`];
+  if (tx.atMs >= deadline) return [Step.FAILED, `${lack} after ${RETURN_MINUTES} minutes`];
   return hasBooted ? [Step.VERIFYING, lack] : [step.state];
 }
 

@@ -10,7 +10,7 @@ import { type Situation, type Step, canVote, isDead, obstacleOf } from "./step.t
 const CATCH_UP_MS = 5 * 60_000;
 
 export function advanceReplacement(situation: Situation, replacement: ManagerReplacement): Step {
-  const { members, now, status, view } = situation;
+  const { members, now, stalls, status, view } = situation;
   const { newNodeId, newNodeName, oldNodeId, promotedByUser, startedAtMs } = replacement;
   const [old, added] = [oldNodeId, newNodeId].map((id) => members.find(({ nodeId }) => nodeId === id));
   const isOldRemoved = oldNodeId !== "" && old === undefined;
@@ -36,7 +36,7 @@ export function advanceReplacement(situation: Situation, replacement: ManagerRep
   if (reason !== undefined) return end(State.CANCELLED, reason);
   // Invariant: a voter is removed only while its replacement is ready to vote.
   if (old !== undefined && added !== undefined && canVote(added)) return { removeRaftId: old.raftId };
-  if (now < startedAtMs + CATCH_UP_MS) return {};
+  if (now < stalls.deadline({ fromMs: startedAtMs, limitMs: CATCH_UP_MS })) return {};
   return end(State.FAILED, `${newNodeName} did not join within 5 minutes; check its daemon's log and its cluster port`);
 }
 

@@ -9,6 +9,7 @@ import { ManagerPolicyStatus, ManagerReplacement_State as State } from "../../..
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { replaceAfterMsOf } from "../../../../proto/model/manager-policy.ts";
 import { isDown } from "../../../../proto/model/node.ts";
+import type { StallSource } from "../../../operations/stall-clock.ts";
 import { theCluster } from "../../../persistence/store/lookups.ts";
 import type { Store } from "../../../persistence/store/store.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
@@ -22,6 +23,7 @@ export interface ManagerReplacerOptions {
   readonly store: Store;
   readonly log: Pick<GroupLog, "members" | "readBarrier" | "removeMember">;
   readonly clock: Clock;
+  readonly stallClock: StallSource;
   readonly logger: Logger;
 }
 
@@ -85,11 +87,12 @@ export class ManagerReplacer {
   }
 
   #decide(view: ReadTx): Step {
-    const { clock, log } = this.#options;
+    const { clock, log, stallClock } = this.#options;
     const cluster = theCluster(view);
     const { managers: status = ManagerPolicyStatus.create() } = cluster;
     const wasDownRecently = (id: string): boolean => this.#unstableUntilMs.has(id);
-    const situation = { view, cluster, status, members: log.members(), now: clock.now(), wasDownRecently };
+    const stalls = stallClock.read(clock.now());
+    const situation = { view, cluster, status, members: log.members(), now: stalls.now, stalls, wasDownRecently };
     return status.replacement?.state === State.RUNNING
       ? advanceReplacement(situation, status.replacement)
       : startReplacement(situation);

@@ -6,6 +6,7 @@ import { isMaintenanceActive } from "../../../../proto/model/maintenance/state.t
 import { isDown } from "../../../../proto/model/node.ts";
 import type { NormalizedCluster } from "../../../../proto/model/objects.ts";
 import { APPLY_COMMAND } from "../../../../proto/model/restore.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import type { MemberView } from "../../../persistence/replication/group-log.ts";
 
@@ -15,6 +16,7 @@ export interface Situation {
   readonly status: ManagerPolicyStatus;
   readonly members: readonly MemberView[];
   readonly now: UnixMs;
+  readonly stalls: Stalls;
   readonly wasDownRecently: (nodeId: string) => boolean;
 }
 

@@ -6,6 +6,7 @@ import { ExpiryState, type NormalizedExpiry, hasExpired } from "../../../../prot
 import { hasEnded } from "../../../../proto/model/service/stack.ts";
 import { endedByStackRemoval } from "../../services/ended-protection.ts";
 import { expiryOf, putExpiry } from "../../services/ownership/stack-expiry.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import { type NewId, type Pass, visit } from "../../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
@@ -44,12 +45,12 @@ export class ExpiryPass implements Pass {
     if (kind === "expiration" || kind === "deployment") this.#dirty.add(object.stack);
   }
 
-  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+  run(tx: WriteTx, now: UnixMs, limit: number, stalls: Stalls): UnixMs | null {
     this.#wakes.moveDue(now < this.#lastRunMs ? Infinity : now, this.#dirty);
     this.#lastRunMs = now;
     const seen = visit(tx, this.#dirty, (stack) => {
       try {
-        this.#stack({ tx, now, limit, newId: this.#newId }, stack);
+        this.#stack({ tx, now, limit, stalls, newId: this.#newId }, stack);
         return 1;
       } catch (error) {
         if (error instanceof TransactionFull) return "full";

@@ -16,7 +16,7 @@ import { finish, hasStopped } from "../rollout/remove.ts";
 import { type Turn, beginTurn, updateDeployment, write } from "../rollout/turn.ts";
 import { awaitsVolumeWork, markVolumes, removeImages } from "./contents.ts";
 
-export type ExpiryRun = Pick<Turn, "limit" | "newId" | "now" | "tx">;
+export type ExpiryRun = Pick<Turn, "limit" | "newId" | "now" | "stalls" | "tx">;
 
 /** After this, the nodes continue in the background. */
 const DELETION_MS = 120_000;
@@ -55,14 +55,15 @@ function storeSteps(turn: Turn): void {
 }
 
 function finishDeletion(turn: Turn, { id, meta, stack }: NormalizedExpiry): void {
-  const { now, tx } = turn;
+  const { now, stalls, tx } = turn;
   const copies = tx.volumes.all().filter((copy) => copy.stack === stack);
   const { down, kept, pending } = Object.groupBy(copies, (copy) => {
     if (copy.expiryId === undefined) return "kept";
     return isOnDownNode(tx, copy) ? "down" : "pending";
   });
   const hasJobs = tx.volumeJobs.byOwner(id).some((job) => !isFinished(job) && !isOnDownNode(tx, job));
-  if ((pending !== undefined || hasJobs) && Math.abs(now - meta.updatedAtMs) < DELETION_MS) return;
+  const deadline = stalls.deadline({ fromMs: meta.updatedAtMs, limitMs: DELETION_MS });
+  if ((pending !== undefined || hasJobs) && now < deadline) return;
   const unlabeled = stackCopies(tx, { name: "", stack }).filter((copy) => copy.stack === undefined);
   const lines = [
     ...describe(pending, 'volumes that are not deleted yet (see "tsswarm events --filter type=volume_job --since 5m")'),

@@ -164,7 +164,8 @@ export async function* deployStack(
           source: options.source,
           isByDeployer: deps.admitStack !== undefined,
         });
-        return { deployment: { ...deployment, timeoutMs }, steps: draft.steps };
+        const hasDefaultTimeout = options.timeoutMs === 0 ? true : undefined;
+        return { deployment: { ...deployment, timeoutMs, hasDefaultTimeout }, steps: draft.steps };
       },
       accept,
     ).catch(leaveToCaller);

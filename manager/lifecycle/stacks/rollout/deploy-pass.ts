@@ -4,7 +4,8 @@
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { DeploymentState, STACK_LABEL, StepState, hasEnded } from "../../../../proto/model/service/stack.ts";
 import { isSuperseded, newestDeployment } from "../deployments.ts";
-import { type NewId, type Pass, earlier, visit } from "../../../passes/pass.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
+import { type NewId, type Pass, type TimedRun, earlier, visit } from "../../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { ReachCheck } from "./reach-check.ts";
@@ -52,11 +53,11 @@ export class DeployPass implements Pass {
     }
   }
 
-  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+  run(tx: WriteTx, now: UnixMs, limit: number, stalls: Stalls): UnixMs | null {
     for (const [stack, { at }] of this.#wakes) if (at <= now) this.#dirty.add(stack);
     const seen = visit(tx, this.#dirty, (stack) => {
       try {
-        return this.#stack(tx, stack, { now, limit });
+        return this.#stack(tx, stack, { now, limit, stalls });
       } catch (error) {
         if (error instanceof TransactionFull) return "full";
         throw error;
@@ -65,7 +66,7 @@ export class DeployPass implements Pass {
     return seen ? earlier([...this.#wakes.values()].map(({ at }) => at)) : now;
   }
 
-  #stack(tx: WriteTx, stack: string, run: { readonly now: UnixMs; readonly limit: number }): number {
+  #stack(tx: WriteTx, stack: string, run: TimedRun): number {
     this.#wakes.delete(stack);
     settleVersions({ ...run, tx }, stack);
     const { looks } = tx;

@@ -50,7 +50,7 @@ export class ReachCheck {
 
   /** Fails the deployment if an obstacle lasts. */
   passes(turn: Turn): boolean {
-    const { deployment, now } = turn;
+    const { deployment, now, stalls } = turn;
     const steps = turn.steps();
     if (steps.every(({ reach }) => reach === undefined)) return true;
     const { reportedAtMs, sinceMs } = this.#waits.get(deployment.id) ?? this.restart(turn);
@@ -63,7 +63,7 @@ export class ReachCheck {
     }
     const lasting = obstacles.filter(({ kind }) => {
       const limitMs = kind === "failure" ? FAILURE_MS : CONFIRM_MS;
-      return now - sinceMs.getOrInsert(limitMs, now) >= limitMs;
+      return now >= stalls.deadline({ fromMs: sinceMs.getOrInsert(limitMs, now), limitMs });
     });
     const cause = lasting.find(({ isOld }) => !isOld) ?? lasting[0];
     if (cause !== undefined) {

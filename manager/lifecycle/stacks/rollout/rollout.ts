@@ -108,7 +108,7 @@ function watch(turn: Turn, step: NormalizedStep, created: Created): Verdict {
   if (service === undefined) return { kind: "failed", reason: compose("it was removed during the deploy") };
   const isNew = step.action === Action.CREATE;
   // The ports of an existing service are judged by its update.
-  const standing = serviceProgressOf(turn.tx, service, isNew ? { judgePortsAtMs: turn.now } : {});
+  const standing = serviceProgressOf(turn.tx, service, isNew ? { judgePortsBy: turn.stalls } : {});
   turn.tx.looked(standing.wanted);
   // The update pass mistakes a process that finished its work for one that exited too early.
   const isWorkDone = standing.completed > 0 && standing.ready === standing.fresh;

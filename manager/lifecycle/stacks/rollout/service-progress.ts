@@ -24,6 +24,8 @@ import { awaitsPorts, isRoutedAndHealthy } from "../../../../proto/model/routes/
 import { PortDeadline, WRONG_PORT_MS } from "../../../../proto/model/routes/port-deadline.ts";
 import { type Note, compose } from "../../../../proto/model/note.ts";
 import { type Slot, isFinished, slotsOf, withoutWaitingMove } from "../../../mechanisms/orchestrator/slots.ts";
+import { wrongPortDeadline } from "../../../mechanisms/orchestrator/update/failure.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import { isOnDownNode } from "../../../persistence/store/lookups.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { conversionsOf } from "../../../mechanisms/volumes/conversion/requests.ts";
@@ -64,7 +66,7 @@ export interface ServiceProgress {
 export function serviceProgressOf(
   tx: ReadTx,
   service: NormalizedService,
-  { judgePortsAtMs }: { readonly judgePortsAtMs?: UnixMs } = {},
+  { judgePortsBy: stalls }: { readonly judgePortsBy?: Stalls } = {},
 ): ServiceProgress {
   const { spec } = service;
   const nodes = isGlobal(spec) ? nodesFor(tx, service) : undefined;
@@ -86,7 +88,7 @@ export function serviceProgressOf(
   const lastStart = latest(running, ({ current }) => current.runningAtMs);
   const ports = new PortDeadline(service, () => tx.tasks.byService(service.id));
   const hasWrongPort = ({ current }: Slot): boolean =>
-    judgePortsAtMs !== undefined && ports.wrongAt(current) <= judgePortsAtMs;
+    stalls !== undefined && wrongPortDeadline(current, ports, stalls) <= stalls.now;
   const hopeless = waiting.filter((slot) => isGivenUp || hasWrongPort(slot) || hasFailedPermanently(slot, service));
   const replicas = awaitedReplicas(spec, spec.autoscale === undefined ? [] : tx.tasks.byService(service.id));
   // Replicas that the maximum per node leaves no room for are not awaited. A deploy cannot add any, but a service may
@@ -104,7 +106,7 @@ export function serviceProgressOf(
       surplusWarning(surplus),
     failure: troubles(hopeless),
     failingSinceMs: latest(hopeless, (slot) =>
-      judgePortsAtMs !== undefined && hasWrongPort(slot) ? judgePortsAtMs - WRONG_PORT_MS : failingSince(slot, service),
+      stalls !== undefined && hasWrongPort(slot) ? stalls.now - WRONG_PORT_MS : failingSince(slot, service),
     ),
     upAtMs: waiting.some((slot) => isFirstTry(slot) && !hasWrongPort(slot))
       ? Infinity

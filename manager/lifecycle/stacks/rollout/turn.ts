@@ -7,14 +7,16 @@ import type { NormalizedService } from "../../../../proto/model/objects.ts";
 import {
   type NormalizedStep,
   type NormalizedDeployment,
+  DeploymentState,
   withoutPayload,
 } from "../../../../proto/model/service/stack.ts";
 import { isPaused } from "../../../../proto/model/service/update-plan.ts";
 import { type Note, quoted, asMessage, compose } from "../../../../proto/model/note.ts";
-import { stepsOf } from "../deployments.ts";
+import { stateTimeoutMs, stepsOf } from "../deployments.ts";
 import type { Writer } from "../write-service.ts";
 import { resumed } from "../../services/steer-update.ts";
-import type { NewId } from "../../../passes/pass.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
+import type { NewId, TimedRun } from "../../../passes/pass.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 
 /** The transaction is full. Earlier writes are kept, and the next run continues. */
@@ -23,6 +25,7 @@ export class TransactionFull extends Error {}
 export interface Turn extends Writer {
   readonly now: UnixMs;
   readonly limit: number;
+  readonly stalls: Stalls;
   /** The steps as they are in the transaction, sorted by position. */
   readonly steps: () => readonly NormalizedStep[];
   readonly isOverdue: boolean;
@@ -31,10 +34,22 @@ export interface Turn extends Writer {
 export function beginTurn(
   tx: WriteTx,
   deployment: NormalizedDeployment,
-  run: { readonly now: UnixMs; readonly limit: number; readonly newId: NewId },
+  run: TimedRun & { readonly newId: NewId },
 ): Turn {
   const steps = (): readonly NormalizedStep[] => stepsOf(tx, deployment.id);
-  return { ...run, tx, deployment, steps, isOverdue: run.now >= deployment.deadlineAtMs };
+  return { ...run, tx, deployment, steps, isOverdue: run.now >= deadlineOf(deployment, run.stalls) };
+}
+
+/**
+ * The stored deadline is final for the user's --timeout, for a cancelled rollback, which has 0, and for the storing of
+ * steps, which an outage interrupts anyway. Any other is a stall limit.
+ */
+function deadlineOf(deployment: NormalizedDeployment, stalls: Stalls): UnixMs {
+  const { deadlineAtMs, hasDefaultTimeout = false, state } = deployment;
+  const isUsers = state === DeploymentState.DEPLOYING && !hasDefaultTimeout;
+  if (isUsers || deadlineAtMs === 0 || state === DeploymentState.STORING) return deadlineAtMs;
+  const limitMs = stateTimeoutMs(deployment, state);
+  return stalls.deadline({ fromMs: deadlineAtMs - limitMs, limitMs });
 }
 
 /** Rereads the step, because writing one service may change the step of another. */

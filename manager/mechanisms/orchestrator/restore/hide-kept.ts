@@ -14,7 +14,7 @@ export function hidingKeptTasks(pass: Pass): Pass {
     observe: (event) => {
       if (event.kind !== "task" || event.object.kept === undefined) pass.observe(event);
     },
-    run: (tx, now, limit) => pass.run(restoreHoldOf(tx) === undefined ? tx : withoutKept(tx), now, limit),
+    run: (tx, ...run) => pass.run(restoreHoldOf(tx) === undefined ? tx : withoutKept(tx), ...run),
   };
 }
 

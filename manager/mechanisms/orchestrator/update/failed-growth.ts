@@ -8,6 +8,7 @@ import type { NormalizedService } from "../../../../proto/model/objects.ts";
 import { isRollback } from "../../../../proto/model/service/update-plan.ts";
 import { sizeOption } from "../../../../proto/model/volume/sized.ts";
 import { quoted } from "../../../../proto/model/note.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { isSwapping } from "../../volumes/conversion/jobs.ts";
 import { conversionErrorOf, conversionsOf } from "../../volumes/conversion/requests.ts";
@@ -28,10 +29,10 @@ interface Failure {
 export function afterFailedGrowth(
   tx: ReadTx,
   service: NormalizedService,
-  facts: RollbackFacts,
+  facts: RollbackFacts & { readonly stalls: Stalls },
 ): NormalizedService | undefined {
   for (const growth of growthsOf(tx, service)) {
-    const error = growthErrorOf(tx, growth, facts.now);
+    const error = growthErrorOf(tx, growth, facts.stalls);
     if (error === undefined) continue;
     const { fromBytes, home, mount, toBytes } = growth;
     const target = `to ${printBytes(toBytes)} on ${hostOf(tx, home)}`;
@@ -43,7 +44,7 @@ export function afterFailedGrowth(
     return undone(tx, service, { reason, mount, change: { volumeOptions } }, facts);
   }
   for (const use of conversionsOf(tx, service)) {
-    const error = conversionErrorOf(tx, use, facts.now);
+    const error = conversionErrorOf(tx, use, facts.stalls);
     if (error === undefined) continue;
     const volume = `volume ${use.copy.name} on ${hostOf(tx, use.copy)}`;
     // The node confirms its job before it swaps, but it may have done both and not yet reported that.

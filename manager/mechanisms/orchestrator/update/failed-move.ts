@@ -10,15 +10,18 @@ import { taskName } from "../../../../proto/model/task/name.ts";
 import { isOutdated } from "../../../../proto/model/task/outdated.ts";
 import { quoted } from "../../../../proto/model/note.ts";
 import { pendingReturnOf } from "../../placement/move-pause.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
+import { deadlineStart } from "./progress-deadline.ts";
 import { paused, withUpdateStarted } from "./status.ts";
 
 /** Returns the service to store, and the deadline if it is still ahead. */
 export function afterFailedMove(
   tx: ReadTx,
   service: NormalizedService,
-  now: UnixMs,
+  stalls: Stalls,
 ): { readonly service: NormalizedService; readonly deadline?: UnixMs } {
+  const { now } = stalls;
   const pending = pendingReturnOf(tx, service);
   if (pending === undefined || isPaused(service.updateStatus)) return { service };
   const { sinceMs, task } = pending;
@@ -27,7 +30,8 @@ export function afterFailedMove(
   if (!isBegun && equalValues(task.spec, service.spec.task) && !isOutdated(tx, task, service)) return { service };
   const begun = isBegun ? service : withUpdateStarted(service, now);
   // A resumed update waits again.
-  const deadline = Math.max(sinceMs, service.meta.updatedAtMs) + currentPlan(begun).progressDeadlineMs;
+  const fromMs = Math.max(sinceMs, service.meta.updatedAtMs);
+  const deadline = deadlineStart(begun, fromMs, stalls) + currentPlan(begun).progressDeadlineMs;
   if (now < deadline) return deadline === Infinity ? { service } : { service, deadline };
   const cause = task.status.error === "" ? "" : `: ${task.status.error}`;
   const reason = quoted(`because ${taskName(task)} has not run since the move of its volume failed${cause}`);

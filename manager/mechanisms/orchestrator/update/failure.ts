@@ -7,7 +7,7 @@ import { printDuration } from "../../../../proto/base/units.ts";
 import { because } from "../../../../proto/base/reason.ts";
 import type { NormalizedService, NormalizedTask } from "../../../../proto/model/objects.ts";
 import { pendingCanary } from "../../../../proto/model/routes/canary.ts";
-import { taskName } from "../../../../proto/model/task/name.ts";
+import { slotLabel, taskName } from "../../../../proto/model/task/name.ts";
 import { TaskState, taskStateName, wantsToRun } from "../../../../proto/model/task/state.ts";
 import {
   isPullProgressing,
@@ -16,9 +16,11 @@ import {
   errorOfTask,
 } from "../../../../proto/model/task/status.ts";
 import { UPDATE_CAUSE, type UpdatePlan, isUpdateInProgress } from "../../../../proto/model/service/update-plan.ts";
-import type { PortDeadline } from "../../../../proto/model/routes/port-deadline.ts";
+import { type PortDeadline, WRONG_PORT_MS } from "../../../../proto/model/routes/port-deadline.ts";
 import { type Note, compose, quoted, coded } from "../../../../proto/model/note.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { Slot } from "../slots.ts";
+import { deadlineStart } from "./progress-deadline.ts";
 
 export interface Failure {
   readonly slot: Slot;
@@ -47,9 +49,9 @@ export function isInterrupted(task: NormalizedTask, service: NormalizedService):
 /** Returns the slot's first failure in this update. */
 export function failureOf(
   slot: Slot,
-  info: { readonly service: NormalizedService; readonly plan: UpdatePlan; readonly now: UnixMs },
+  info: { readonly service: NormalizedService; readonly plan: UpdatePlan; readonly stalls: Stalls },
 ): Failure | undefined {
-  const { service, plan, now } = info;
+  const { service, plan, stalls } = info;
   // A power failure is not the new version's fault. Only one loss is excused, because a version can crash its node.
   const lost = slot.tasks.find((task) => isInterrupted(task, service) && isContainerLost(task.status));
   const isReplaced = lost !== undefined && (wantsToRun(lost.desiredState) || lost !== slot.tasks.at(-1));
@@ -57,9 +59,8 @@ export function failureOf(
     if (isCrashedCanary(task, service)) return { slot, atMs: task.endedAtMs, reason: endedReason(task) };
     if (!isCreatedByUpdate(task, service) || (task === lost && isReplaced)) continue;
     if (endedTooSoon(task, plan.monitorMs)) return { slot, atMs: task.endedAtMs, reason: endedReason(task) };
-    const deadline = progressAt(task) + plan.progressDeadlineMs;
-    if (isStuck(task) && now >= deadline)
-      return { slot, atMs: deadline, reason: stuckReason(task, plan.progressDeadlineMs) };
+    const deadline = isStuck(task) ? waitingSince(task, service, stalls) + plan.progressDeadlineMs : Infinity;
+    if (stalls.now >= deadline) return { slot, atMs: deadline, reason: stuckReason(task, plan.progressDeadlineMs) };
   }
   return undefined;
 }
@@ -71,11 +72,21 @@ export function earlyExitOf(slot: Slot, service: NormalizedService, { monitorMs 
 }
 
 /** Returns the failure of a new task that listens on the wrong port. Its time may still be ahead. */
-export function wrongPortOf(slot: Slot, service: NormalizedService, ports: PortDeadline): Failure | undefined {
+export function wrongPortOf(
+  slot: Slot,
+  service: NormalizedService,
+  { ports, stalls }: { readonly ports: PortDeadline; readonly stalls: Stalls },
+): Failure | undefined {
   const { current: task } = slot;
-  const atMs = isCreatedByUpdate(task, service) ? ports.wrongAt(task) : Infinity;
+  const atMs = isCreatedByUpdate(task, service) ? wrongPortDeadline(task, ports, stalls) : Infinity;
   if (atMs === Infinity) return undefined;
   return { slot, atMs, reason: stuckReason(task, Math.round((atMs - task.meta.createdAtMs) / 1000) * 1000) };
+}
+
+/** Returns Infinity unless the task listens on the wrong port. */
+export function wrongPortDeadline(task: NormalizedTask, ports: PortDeadline, stalls: Stalls): UnixMs {
+  if (ports.wrongAt(task) === Infinity) return Infinity;
+  return stalls.deadline({ fromMs: task.meta.updatedAtMs, limitMs: WRONG_PORT_MS });
 }
 
 /** A traffic canary is monitored until it is promoted, also after a move. */
@@ -106,6 +117,17 @@ function isStuck(task: NormalizedTask): boolean {
 /** Returns when the task was created or, during a pull, when it last made progress. */
 export function progressAt({ meta, status }: NormalizedTask): UnixMs {
   return isPullProgressing(status) ? meta.updatedAtMs : meta.createdAtMs;
+}
+
+/**
+ * Returns from when the task's progress deadline counts. An outage postpones it only while the task can still fail the
+ * update, so that a restarted manager does not wait again for a slot that has already failed.
+ */
+export function waitingSince(task: NormalizedTask, service: NormalizedService, stalls: Stalls): UnixMs {
+  const { failedSlots = [], forgivenSlots = [] } = service.updateStatus ?? {};
+  const isGivenUp = failedSlots.includes(slotLabel(task)) || forgivenSlots.includes(slotLabel(task));
+  const mayFail = isCreatedByUpdate(task, service) && !isGivenUp;
+  return mayFail ? deadlineStart(service, progressAt(task), stalls) : progressAt(task);
 }
 
 function stuckReason(task: NormalizedTask, waitedMs: number): Note {

@@ -8,12 +8,13 @@ import { endOf, isOnProbation } from "../../../../proto/model/service/update-wai
 import { slotLabel } from "../../../../proto/model/task/name.ts";
 import { isOutdated } from "../../../../proto/model/task/outdated.ts";
 import { isServing, wantsToRun } from "../../../../proto/model/task/state.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import { earlier } from "../../../passes/pass.ts";
 import { isOnDownNode } from "../../../persistence/store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { type Slot, isFilled, slotsOf } from "../slots.ts";
 import { blockedSlots } from "./blocked-slots.ts";
-import { isCreatedByUpdate, progressAt } from "./failure.ts";
+import { isCreatedByUpdate, waitingSince } from "./failure.ts";
 
 export interface Probation {
   /** How many more serving tasks may get a successor. */
@@ -33,13 +34,16 @@ const PASSED: Probation = { room: Infinity, mayStop: true, awaited: [], wake: nu
 export function probationOf(
   tx: ReadTx,
   service: NormalizedService,
-  { now, unblockedSlots }: { readonly now: UnixMs; readonly unblockedSlots: () => readonly Slot[] },
+  { stalls, unblockedSlots }: { readonly stalls: Stalls; readonly unblockedSlots: () => readonly Slot[] },
 ): Probation {
+  const { now } = stalls;
   const { monitorMs, parallelism, progressDeadlineMs } = currentPlan(service);
   const { updateStatus: status } = service;
   if (status === undefined || !isOnProbation(tx, service, now)) return PASSED;
   const until = (task: NormalizedTask): UnixMs | null =>
-    isServing(task) ? endOf(task.runningAtMs, monitorMs, now) : endOf(progressAt(task), progressDeadlineMs, now);
+    isServing(task)
+      ? endOf(task.runningAtMs, monitorMs, now)
+      : endOf(waitingSince(task, service, stalls), progressDeadlineMs, now);
   const { fresh = [], old = [] } = Object.groupBy(
     unblockedSlots().filter(({ current }) => !isOnDownNode(tx, current)),
     ({ current }) => (isOutdated(tx, current, service) ? "old" : "fresh"),
@@ -66,7 +70,7 @@ export function probationOf(
 export function sparedUntil(
   tx: WriteTx,
   { current, outgoing }: Readonly<Record<"current" | "outgoing", NormalizedTask>>,
-  now: UnixMs,
+  stalls: Stalls,
 ): UnixMs | null | undefined {
   const service = tx.services.get(current.serviceId);
   if (service === undefined || !isCreatedByUpdate(current, service)) return undefined;
@@ -76,7 +80,7 @@ export function sparedUntil(
     const blocked = blockedSlots(tx, slots);
     return slots.filter((slot) => !blocked.has(slot));
   };
-  const { mayStop, wake } = probationOf(tx, service, { now, unblockedSlots });
+  const { mayStop, wake } = probationOf(tx, service, { stalls, unblockedSlots });
   return mayStop ? undefined : wake;
 }
 

@@ -6,11 +6,12 @@ import { isGlobal } from "../../../../proto/model/service/mode.ts";
 import { TaskState, isServing, wantsToRun } from "../../../../proto/model/task/state.ts";
 import type { UpdatePlan } from "../../../../proto/model/service/update-plan.ts";
 import { endOf } from "../../../../proto/model/service/update-waits.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import { earlier } from "../../../passes/pass.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { isExcluded } from "../../../../proto/model/task/outdated.ts";
 import { type Slot, isTerminatedOrLost } from "../slots.ts";
-import { type Failure, isCreatedByUpdate, progressAt } from "./failure.ts";
+import { type Failure, isCreatedByUpdate, waitingSince } from "./failure.ts";
 
 /**
  * Global tasks on newly excluded nodes have no successor. Each counts towards parallelism until it has stopped and the
@@ -41,13 +42,13 @@ export function stageOf(
   info: {
     readonly service: NormalizedService;
     readonly plan: UpdatePlan;
-    readonly now: UnixMs;
+    readonly stalls: Stalls;
     readonly failure: Failure | undefined;
   },
 ): Stage {
-  const { service, plan, now, failure } = info;
+  const { service, plan, stalls, failure } = info;
   const made = isCreatedByUpdate(current, service);
-  const over = (from: UnixMs, waitMs: number): UnixMs | null => endOf(from, waitMs, now);
+  const over = (from: UnixMs, waitMs: number): UnixMs | null => endOf(from, waitMs, stalls.now);
   if (failure !== undefined) {
     const until = over(failure.atMs, plan.delayMs);
     return { isBusy: until !== null, isWatched: false, until };
@@ -63,6 +64,6 @@ export function stageOf(
   const isComingUp = wantsToRun(current.desiredState) && current.restarts === 0 && current.quickFailures === 0;
   if (!isComingUp) return { isBusy: false, isWatched: false, until: null };
   if (plan.progressDeadlineMs === Infinity) return { isBusy: true, isWatched: made, until: null };
-  const until = over(progressAt(current), plan.progressDeadlineMs);
+  const until = over(waitingSince(current, service, stalls), plan.progressDeadlineMs);
   return { isBusy: until !== null, isWatched: made && until !== null, until };
 }

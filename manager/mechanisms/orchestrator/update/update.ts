@@ -13,7 +13,8 @@ import {
   isPaused,
   isUpdateInProgress,
 } from "../../../../proto/model/service/update-plan.ts";
-import { type NewId, type Pass, type Run, type StepResult, visit } from "../../../passes/pass.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
+import { type NewId, type Pass, type Run, type StepResult, type TimedRun, visit } from "../../../passes/pass.ts";
 import { isAvailable } from "../../placement/filters.ts";
 import { isPausedByMove } from "../../placement/move-pause.ts";
 import { withKeptProtection } from "./kept-protection.ts";
@@ -103,7 +104,7 @@ export class UpdatePass implements Pass {
     }
   }
 
-  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+  run(tx: WriteTx, now: UnixMs, limit: number, stalls: Stalls): UnixMs | null {
     const nodesSeen = visit(tx, this.#dirtyNodes, (id) => {
       const tasks = tx.tasks.byNode(id);
       for (const task of tasks) this.#dirtyTasks.add(task.id);
@@ -124,11 +125,11 @@ export class UpdatePass implements Pass {
       return 1;
     });
     this.#wakes.moveDue(now, this.#dirty);
-    const servicesSeen = visit(tx, this.#dirty, (id) => this.#service(tx, id, { now, limit }));
+    const servicesSeen = visit(tx, this.#dirty, (id) => this.#service(tx, id, { now, limit, stalls }));
     return nodesSeen && tasksSeen && lostTaskSeen && copiesSeen && servicesSeen ? this.#wakes.next() : now;
   }
 
-  #service(tx: WriteTx, id: string, run: Run): StepResult {
+  #service(tx: WriteTx, id: string, run: TimedRun): StepResult {
     this.#wakes.delete(id);
     this.#converting.delete(id);
     const service = tx.services.get(id);
@@ -138,8 +139,8 @@ export class UpdatePass implements Pass {
     const conversions = conversionsOf(tx, service);
     if (conversions.length > 0) this.#converting.add(id);
     const deadlines = [
-      ...growthsOf(tx, service).map((growth) => growthDeadlineOf(growth, run.now)),
-      ...conversions.map((use) => conversionDeadlineOf(tx, use, run.now)),
+      ...growthsOf(tx, service).map((growth) => growthDeadlineOf(growth, run.stalls)),
+      ...conversions.map((use) => conversionDeadlineOf(tx, use, run.stalls)),
     ];
     if (deadlines.length > 0) {
       this.#wakes.set(id, Math.min(...deadlines));
@@ -147,7 +148,7 @@ export class UpdatePass implements Pass {
     }
     if (isPausedByMove(tx, service)) {
       this.#paused.add(id);
-      const next = afterFailedMove(tx, service, run.now);
+      const next = afterFailedMove(tx, service, run.stalls);
       if (next.deadline !== undefined) this.#wakes.set(id, next.deadline);
       return put(tx, next.service, run.limit) ? 0 : "full";
     }
@@ -155,14 +156,14 @@ export class UpdatePass implements Pass {
     if (slots === undefined) return "full";
     if (isPaused(service.updateStatus)) return slots.length;
     const begun = isUpdateInProgress(service.updateStatus) ? service : withUpdateStarted(service, run.now);
-    const view = updateViewOf(tx, { service: begun, slots }, run.now);
+    const view = updateViewOf(tx, { service: begun, slots }, run.stalls);
     const isIdle = begun !== service && view.outdated.length === 0 && view.returning.length === 0;
     return isIdle || this.#advance(tx, { service: begun, view }, run) ? slots.length : "full";
   }
 
   /** Volumes grow or are converted before any task is replaced. Returns false if the transaction is full. */
-  #awaitGrowth(tx: WriteTx, service: NormalizedService, run: Run): boolean {
-    const failed = afterFailedGrowth(tx, service, this.#rollbackFacts(tx, service, run.now));
+  #awaitGrowth(tx: WriteTx, service: NormalizedService, run: TimedRun): boolean {
+    const failed = afterFailedGrowth(tx, service, { ...this.#rollbackFacts(tx, service, run.now), stalls: run.stalls });
     if (failed !== undefined) return this.#rollBack(tx, failed, run);
     const isBegun = isUpdateInProgress(service.updateStatus) || isPaused(service.updateStatus);
     return isBegun || put(tx, withUpdateStarted(service, run.now), run.limit);

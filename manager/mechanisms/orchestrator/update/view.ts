@@ -14,6 +14,7 @@ import { type UpdatePlan, currentPlan, isRollback } from "../../../../proto/mode
 import { workingSpecOf } from "../../../../proto/model/service/working-spec.ts";
 import { isPlaceholder } from "../../../../proto/model/volume/move.ts";
 import { exclusiveMounts, isPerSlot } from "../../../../proto/model/volume/storage.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import { earlier } from "../../../passes/pass.ts";
 import { sameButPlacement } from "../../../../proto/model/task/version.ts";
 import { isOnDownNode } from "../../../persistence/store/lookups.ts";
@@ -60,8 +61,9 @@ export interface UpdateView {
 export function updateViewOf(
   tx: ReadTx,
   found: { readonly service: NormalizedService; readonly slots: readonly Slot[] },
-  now: UnixMs,
+  stalls: Stalls,
 ): UpdateView {
+  const { now } = stalls;
   const { service, slots } = found;
   const plan = currentPlan(service);
   const { canary, failedSlots, forgivenSlots } = service.updateStatus ?? UpdateStatus.create();
@@ -80,7 +82,10 @@ export function updateViewOf(
   let isSettled = leaving.length === 0;
   let trouble: Note | undefined;
   const blocked = blockedSlots(tx, canary > 0 ? [] : slots);
-  const probation = probationOf(tx, service, { now, unblockedSlots: () => slots.filter((slot) => !blocked.has(slot)) });
+  const probation = probationOf(tx, service, {
+    stalls,
+    unblockedSlots: () => slots.filter((slot) => !blocked.has(slot)),
+  });
   const isSpared = (slot: Slot): boolean =>
     hasServingTask(slot) && isOutdated(tx, slot.outgoing ?? slot.current, service);
   const awaited = new Set(probation.room === 0 && slots.some(isSpared) ? probation.awaited : []);
@@ -91,11 +96,11 @@ export function updateViewOf(
     const isAway =
       isGlobal(service.spec) && slot.current.status.state < TaskState.RUNNING && isOnDownNode(tx, slot.current);
     const earlyExit = awaited.has(slot) ? earlyExitOf(slot, service, plan) : undefined;
-    const wrongPort = wrongPortOf(slot, service, ports);
+    const wrongPort = wrongPortOf(slot, service, { ports, stalls });
     const isAhead = wrongPort !== undefined && wrongPort.atMs > now;
     if (isAhead) waits.push(wrongPort.atMs);
     const early = earlyExit ?? (isAhead ? undefined : wrongPort);
-    const failure = isAway ? undefined : (failureOf(slot, { service, plan, now }) ?? early);
+    const failure = isAway ? undefined : (failureOf(slot, { service, plan, stalls }) ?? early);
     const isKnown = known.has(slotLabel(slot.current));
     if (failure !== undefined && !isKnown) {
       if (blocked.has(slot) || awaitsHandover(slot)) view.excused.push(slotLabel(slot.current));
@@ -118,7 +123,7 @@ export function updateViewOf(
     if (blocked.has(slot) || (slot.outgoing !== undefined && !isServing(slot.current)))
       view.waiting.push(taskName(slot.current));
     if (isAway) continue;
-    const stage = stageOf(slot, { service, plan, now, failure });
+    const stage = stageOf(slot, { service, plan, stalls, failure });
     waits.push(stage.until);
     if (blocked.has(slot)) continue;
     if (stage.isBusy) busy += 1;

@@ -7,6 +7,7 @@ import { restoreHoldOf } from "../../../../proto/model/restore.ts";
 import { nextAttemptAtMs } from "../../../../proto/model/volume/backup-health.ts";
 import type { NormalizedBackupState, NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
 import { pausesBackups } from "../../../../proto/model/recovery.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import { type NewId, type Pass, earlier } from "../../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
@@ -14,7 +15,7 @@ import { copyId } from "../copies.ts";
 import { createJob, hasSucceeded } from "../jobs.ts";
 import { originOf } from "../origin.ts";
 import { restoredCopies, withCurrentOrigin } from "./history.ts";
-import { STALL_MS, failureOf, noDestinationText, stallsAtMs, whyLocked } from "./jobs.ts";
+import { STALL_MS, failureOf, jobDeadline, noDestinationText, whyLocked } from "./jobs.ts";
 import { preCommandOf } from "./pre-command.ts";
 import { failed, isRunning, purposeOf, runsAdminCommand, schedulesOfRun, started, succeeded } from "./runs.ts";
 import { sourceOf } from "./source.ts";
@@ -42,6 +43,7 @@ const WATCHED_KINDS: ReadonlySet<string> = new Set([
 interface Run {
   readonly tx: WriteTx;
   readonly now: UnixMs;
+  readonly stalls: Stalls;
   /** The backup jobs that exist. */
   readonly jobs: Set<NormalizedVolumeJob>;
 }
@@ -64,7 +66,7 @@ export class BackupPass implements Pass {
     this.#isDirty ||= this.#haveSchedulesChanged || this.#haveMountsChanged || WATCHED_KINDS.has(event.kind);
   }
 
-  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+  run(tx: WriteTx, now: UnixMs, limit: number, stalls: Stalls): UnixMs | null {
     if (!this.#isDirty && now < (this.#nextAtMs ?? Infinity)) return this.#nextAtMs;
     // Syncing reads every service, so a change of mounts causes it only in a cluster that uses backups.
     this.#haveSchedulesChanged ||=
@@ -78,13 +80,14 @@ export class BackupPass implements Pass {
     }
     const states = tx.backupStates.all().toSorted(inTurn);
     const jobs = new Set(states.filter(isRunning).flatMap(({ id }) => tx.volumeJobs.byOwner(id)));
+    const run = { tx, now, stalls, jobs };
     const times: (UnixMs | null)[] = [];
     for (const stored of states) {
       const state = withCurrentOrigin(tx, stored);
       // A step also writes at most one job, which is smaller than the state.
       if (!tx.fits(limit - 1, [state])) return now;
       if (state !== stored) tx.backupStates.update(state);
-      times.push(isRunning(state) ? this.#advance({ tx, now, jobs }, state) : whenIdle({ tx, now, jobs }, state));
+      times.push(isRunning(state) ? this.#advance(run, state) : whenIdle(run, state));
     }
     this.#isDirty = false;
     this.#nextAtMs = earlier(times);
@@ -92,11 +95,12 @@ export class BackupPass implements Pass {
   }
 
   #advance(run: Run, state: NormalizedBackupState): UnixMs | null {
-    const { jobs, now, tx } = run;
+    const { jobs, now, stalls, tx } = run;
     const [job] = tx.volumeJobs.byOwner(state.id);
     if (job === undefined) return this.#assign(run, state);
-    const failure = hasSucceeded(job) ? undefined : failureOf(tx, job, now);
-    if (failure === undefined && !hasSucceeded(job) && !isRecreated(tx, state, job)) return stallsAtMs(job);
+    const deadline = jobDeadline(job, stalls);
+    const failure = hasSucceeded(job) ? undefined : failureOf(tx, job, { isStalled: now >= deadline });
+    if (failure === undefined && !hasSucceeded(job) && !isRecreated(tx, state, job)) return deadline;
     tx.volumeJobs.remove(job.id);
     jobs.delete(job);
     const { doneBytes, snapshotId, totalBytes, warnings } = job.status;
@@ -110,7 +114,7 @@ export class BackupPass implements Pass {
     return now;
   }
 
-  #assign({ jobs, now, tx }: Run, state: NormalizedBackupState): UnixMs | null {
+  #assign({ jobs, now, stalls, tx }: Run, state: NormalizedBackupState): UnixMs | null {
     const { id, manual, volume } = state;
     const fail = (reason: string): UnixMs => {
       tx.backupStates.update(failed(state, reason, now));
@@ -122,7 +126,7 @@ export class BackupPass implements Pass {
     if (volume === "") return null;
     const source = sourceOf(tx, state);
     if (source.kind !== "ready") {
-      const givesUpAtMs = state.startedAtMs + STALL_MS;
+      const givesUpAtMs = stalls.deadline({ fromMs: state.startedAtMs, limitMs: STALL_MS });
       return source.kind === "waiting" && now < givesUpAtMs ? givesUpAtMs : fail(source.reason);
     }
     const { nodeId } = source.copy;
@@ -147,7 +151,7 @@ export class BackupPass implements Pass {
   }
 }
 
-function whenIdle({ now, tx }: Run, state: NormalizedBackupState): UnixMs | null {
+function whenIdle({ now, stalls, tx }: Run, state: NormalizedBackupState): UnixMs | null {
   const attemptAtMs = nextAttemptAtMs(state);
   if (attemptAtMs === undefined) {
     const expiresAtMs = Math.max(state.succeededAtMs, state.failedAtMs) + UNSCHEDULED_MS;
@@ -161,11 +165,11 @@ function whenIdle({ now, tx }: Run, state: NormalizedBackupState): UnixMs | null
   // Until the restored state is applied, it may be wrong about where the data is.
   if (restoreHoldOf(tx) !== undefined || pausesBackups(tx, state.volume)) return null;
   // A backup of the cluster's state waits for running backups of volumes, so that it records their results.
-  const isEarly = state.volume === "" && now < attemptAtMs + STATE_WAIT_MS;
-  if (isEarly && tx.backupStates.all().some((other) => other.volume !== "" && isRunning(other)))
-    return attemptAtMs + STATE_WAIT_MS;
+  const latestMs = stalls.deadline({ fromMs: attemptAtMs, limitMs: STATE_WAIT_MS });
+  const isEarly = state.volume === "" && now < latestMs;
+  if (isEarly && tx.backupStates.all().some((other) => other.volume !== "" && isRunning(other))) return latestMs;
   const running = started(state, now);
-  const laterMs = postponedUntilMs(tx, running, now);
+  const laterMs = postponedUntilMs(tx, running, stalls);
   if (laterMs === undefined) tx.backupStates.update(running);
   return laterMs ?? now;
 }

@@ -5,6 +5,7 @@ import { humanDuration } from "../../../../proto/base/units.ts";
 import type { BackupDestination } from "../../../../proto/gen/backups.ts";
 import { isDown, nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { hasFailed } from "../jobs.ts";
 
@@ -22,17 +23,26 @@ export function noDestinationText(name: string): string {
 }
 
 /** Says why a job that has not succeeded never will, or undefined while it may. */
-export function failureOf(tx: ReadTx, job: NormalizedVolumeJob, now: UnixMs): string | undefined {
+export function failureOf(
+  tx: ReadTx,
+  job: NormalizedVolumeJob,
+  { isStalled }: { readonly isStalled: boolean },
+): string | undefined {
   const node = tx.nodes.get(job.nodeId);
   if (node === undefined) return "its node was removed from the cluster";
   const host = nodeName(node);
   if (hasFailed(job)) return `on node ${host}: ${job.status.error}`;
   if (isDown(node)) return `node ${host} went down`;
-  if (now < stallsAtMs(job)) return undefined;
+  if (!isStalled) return undefined;
   return `node ${host} made no progress for ${humanDuration(STALL_MS).toLowerCase()}: check its log, and that it reaches the destination`;
 }
 
-export function stallsAtMs({ status, work }: NormalizedVolumeJob): UnixMs {
-  const commandMs = work?.$case === "backup" && status.doneBytes === 0 ? (work.value.preCommand?.timeoutMs ?? 0) : 0;
-  return status.changedAtMs + commandMs + STALL_MS;
+export function jobDeadline(job: NormalizedVolumeJob, stalls: Stalls): UnixMs {
+  return stalls.deadline({ fromMs: job.status.changedAtMs, limitMs: commandMsOf(job) + STALL_MS });
+}
+
+/** A command reports no progress, so its own timeout extends the job's limit. */
+function commandMsOf({ status, work }: NormalizedVolumeJob): number {
+  if (work?.$case === "restoreTest") return work.value.command?.timeoutMs ?? 0;
+  return work?.$case === "backup" && status.doneBytes === 0 ? (work.value.preCommand?.timeoutMs ?? 0) : 0;
 }

@@ -5,54 +5,56 @@ import { VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
 import { VolumeJobStatus_State } from "../../../../proto/gen/volume-jobs.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
 import type { NormalizedVolumeJob, NormalizedVolumeRestore } from "../../../../proto/model/volume/objects.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { whyWritersUnknown } from "../epochs/conflicts.ts";
 import { followHighestEpoch } from "../epochs/follow.ts";
 import { hasSucceeded, isFinished } from "../jobs.ts";
-import { failureOf, stallsAtMs } from "./jobs.ts";
+import { failureOf, jobDeadline } from "./jobs.ts";
 import { isReserved, reservationFailure } from "./restore-reservations.ts";
 import { type Replacement, type RestoreStep, groupOf, jobOf, tasksInTheWay, whyNotReplaceable } from "./restores.ts";
 
 /** How long a node may take to report that it has begun the next download. */
 const START_MS = 5 * 60_000;
 
-export function checkDownload(tx: ReadTx, restore: NormalizedVolumeRestore, now: UnixMs): RestoreStep | "ready" {
-  const own = checkOwn(tx, restore, now);
+export function checkDownload(tx: ReadTx, restore: NormalizedVolumeRestore, stalls: Stalls): RestoreStep | "ready" {
+  const own = checkOwn(tx, restore, stalls);
   if (typeof own === "object") return own;
   const group = groupOf(tx, restore);
   const failed = group.find(({ error }) => error !== "");
   if (failed !== undefined) return { error: `volume ${failed.volume} of the same task was not restored` };
-  const isReady = group.every((each) => each.phase !== Phase.DOWNLOADING || checkOwn(tx, each, now) === "ready");
+  const isReady = group.every((each) => each.phase !== Phase.DOWNLOADING || checkOwn(tx, each, stalls) === "ready");
   return own === "ready" && !isReady ? Infinity : own;
 }
 
-function checkOwn(tx: ReadTx, restore: NormalizedVolumeRestore, now: UnixMs): RestoreStep | "ready" {
+function checkOwn(tx: ReadTx, restore: NormalizedVolumeRestore, stalls: Stalls): RestoreStep | "ready" {
   const { stop, volume } = restore;
   const job = jobOf(tx, restore, "restore");
   if (job === undefined) return { error: "it was interrupted: run it again" };
   const waiting = whyNotInstalling(tx, restore);
-  const untilMs = deadlineOf(tx, job);
-  const error = reservationFailure(tx, restore) ?? failureOf(tx, job, now < untilMs ? 0 : now);
+  const untilMs = deadlineOf(tx, job, stalls);
+  const error = reservationFailure(tx, restore) ?? failureOf(tx, job, { isStalled: stalls.now >= untilMs });
   if (error !== undefined) return { error };
   if (!hasSucceeded(job)) return untilMs;
   const [task] = stop ? [] : tasksInTheWay(tx, restore);
   const refusal = task === undefined ? whyNotReplaceable(tx, restore) : `task ${taskName(task)} uses volume ${volume}`;
   if (refusal !== undefined) return { error: refusal };
   if (waiting === undefined) return "ready";
-  return now < stallsAtMs(job) ? stallsAtMs(job) : { error: `it timed out because ${waiting}` };
+  const deadline = jobDeadline(job, stalls);
+  return stalls.now < deadline ? deadline : { error: `it timed out because ${waiting}` };
 }
 
 /** A download that is done cannot stall, and one that waits for its turn is limited by those before it. */
-function deadlineOf(tx: ReadTx, job: NormalizedVolumeJob): UnixMs {
+function deadlineOf(tx: ReadTx, job: NormalizedVolumeJob, stalls: Stalls): UnixMs {
   const { PENDING, RUNNING } = VolumeJobStatus_State;
   if (hasSucceeded(job)) return Infinity;
-  if (job.status.state !== PENDING) return stallsAtMs(job);
+  if (job.status.state !== PENDING) return jobDeadline(job, stalls);
   const downloads = tx.volumeJobs.byNode(job.nodeId).filter(({ work }) => work?.$case === "restore");
   if (downloads.some(({ status }) => status.state === RUNNING)) return Infinity;
   // A restore that has ended has no job.
   const restores = tx.volumeRestores.all().filter(({ nodeId }) => nodeId === job.nodeId);
   const changes = [...downloads.map(({ status }) => status.changedAtMs), ...restores.map(({ phaseAtMs }) => phaseAtMs)];
-  return Math.max(stallsAtMs(job), Math.max(...changes) + START_MS);
+  return Math.max(jobDeadline(job, stalls), stalls.deadline({ fromMs: Math.max(...changes), limitMs: START_MS }));
 }
 
 /** What a downloaded restore still waits for. */

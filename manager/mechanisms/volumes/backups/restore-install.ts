@@ -7,6 +7,7 @@ import type { ActivateWork } from "../../../../proto/gen/volume-jobs.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import type { NormalizedVolumeRestore } from "../../../../proto/model/volume/objects.ts";
 import { isReplica } from "../../../../proto/model/volume/replica-health.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { NewId } from "../../../passes/pass.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { copyOn } from "../copies.ts";
@@ -26,6 +27,7 @@ const REPORT_MS = 20_000;
 export interface Installation {
   readonly restore: NormalizedVolumeRestore;
   readonly now: UnixMs;
+  readonly stalls: Stalls;
   readonly newId: NewId;
 }
 
@@ -39,7 +41,7 @@ export function beginInstall(tx: WriteTx, installation: Installation, copy: Norm
 }
 
 export function install(tx: WriteTx, installation: Installation): RestoreStep {
-  const { now, restore } = installation;
+  const { now, restore, stalls } = installation;
   const { epoch, error, hostname, id, nodeId, phaseAtMs, services, volume } = restore;
   const job = jobOf(tx, restore, "activate");
   const work = job?.work?.$case === "activate" ? job.work.value : undefined;
@@ -56,7 +58,8 @@ export function install(tx: WriteTx, installation: Installation): RestoreStep {
   }
   if (copy.disk?.epoch === epoch || hasSucceeded(job)) {
     // Until the node reports the copy, the next command would find the volume busy.
-    if (copy.disk?.epoch !== epoch && !isLost(tx, nodeId) && now < phaseAtMs + REPORT_MS) return phaseAtMs + REPORT_MS;
+    const reportedAtMs = stalls.deadline({ fromMs: phaseAtMs, limitMs: REPORT_MS });
+    if (copy.disk?.epoch !== epoch && !isLost(tx, nodeId) && now < reportedAtMs) return reportedAtMs;
     activateCopy(tx, copy, { stagedId: id, services, now, assigned: work });
     return { error: "" };
   }
@@ -79,12 +82,13 @@ function assign(tx: WriteTx, { newId, restore }: Installation, value: ActivateWo
 }
 
 /** Gives the restore up if there is a reason to. It then stays pending until the node confirms that. */
-function awaitNode(tx: WriteTx, { now, restore }: Installation, nodeError: string): RestoreStep {
+function awaitNode(tx: WriteTx, { now, restore, stalls }: Installation, nodeError: string): RestoreStep {
   const { hostname, nodeId, phaseAtMs } = restore;
   if (restore.error !== "") return Infinity;
-  const isSilent = isLost(tx, nodeId) || now >= phaseAtMs + INSTALL_MS;
+  const deadline = stalls.deadline({ fromMs: phaseAtMs, limitMs: INSTALL_MS });
+  const isSilent = isLost(tx, nodeId) || now >= deadline;
   const failure = nodeError === "" ? reservationFailure(tx, restore) : `on node ${hostname}: ${nodeError}`;
-  if (failure === undefined && !isSilent) return phaseAtMs + INSTALL_MS;
+  if (failure === undefined && !isSilent) return deadline;
   tx.volumeRestores.update({ ...restore, error: failure ?? `node ${hostname} ${FELL_SILENT}`, phaseAtMs: now });
   return now;
 }

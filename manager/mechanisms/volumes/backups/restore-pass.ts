@@ -6,6 +6,7 @@ import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../../../proto/model/restore.ts";
 import { awaitsActivation } from "../../../../proto/model/volume/epoch.ts";
 import type { NormalizedVolumeRestore } from "../../../../proto/model/volume/objects.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import { type NewId, type Pass, earlier } from "../../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
@@ -49,7 +50,7 @@ export class VolumeRestorePass implements Pass {
     if (kind === "volume" && awaitsActivation(object)) this.#activating.add(object.id);
   }
 
-  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+  run(tx: WriteTx, now: UnixMs, limit: number, stalls: Stalls): UnixMs | null {
     if (!this.#isDirty && now < (this.#nextAtMs ?? Infinity)) return this.#nextAtMs;
     for (const id of this.#activating) {
       const copy = tx.volumes.get(id);
@@ -64,7 +65,7 @@ export class VolumeRestorePass implements Pass {
     const restores = tx.volumeRestores.all();
     for (const restore of restores) {
       if (!tx.fits(limit, writesOf(tx, restore, now))) return now;
-      times.push(advance(tx, { restore, now, newId: this.#newId }));
+      times.push(advance(tx, { restore, now, stalls, newId: this.#newId }));
     }
     this.#isDirty = false;
     this.#watchesTasks = restores.some((restore) => restore.stop && isRestoring(restore));
@@ -123,12 +124,12 @@ function advance(tx: WriteTx, installation: Installation): UnixMs {
 }
 
 function download(tx: WriteTx, installation: Installation): RestoreStep {
-  const { newId, now, restore } = installation;
+  const { newId, now, restore, stalls } = installation;
   const node = tx.nodes.get(restore.nodeId);
   if (node === undefined) return { error: `node ${restore.hostname} was removed from the cluster` };
   // A node that was down when the restore began may be back.
   reserve(tx, restore, newId);
-  const step = checkDownload(tx, restore, now);
+  const step = checkDownload(tx, restore, stalls);
   if (step !== "ready") return step;
   beginInstall(tx, installation, copyOn(tx, node, restore.volume));
   return now;

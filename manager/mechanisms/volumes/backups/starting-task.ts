@@ -4,6 +4,7 @@ import type { UnixMs } from "../../../../proto/base/clock.ts";
 import type { BackupState } from "../../../../proto/gen/backups.ts";
 import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
 import { mountedBy } from "../../../../proto/model/volume/storage.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { preCommandOf } from "./pre-command.ts";
 import { sourceOf } from "./source.ts";
@@ -14,16 +15,21 @@ const WAIT_MS_MAX = 30 * 60_000;
 const POLL_MS = 5_000;
 
 /** Returns when to check again, or undefined if the backup should start. `state` is as if it had started. */
-export function postponedUntilMs(tx: ReadTx, state: BackupState, now: UnixMs): UnixMs | undefined {
+export function postponedUntilMs(tx: ReadTx, state: BackupState, stalls: Stalls): UnixMs | undefined {
   const { dueAtMs, volume } = state;
-  if (volume === "" || now >= dueAtMs + WAIT_MS_MAX || !needsTask(tx, state)) return undefined;
+  if (
+    volume === "" ||
+    stalls.now >= stalls.deadline({ fromMs: dueAtMs, limitMs: WAIT_MS_MAX }) ||
+    !needsTask(tx, state)
+  )
+    return undefined;
   const isStarting = ownersOf(tx, volume)
     .flatMap(({ service }) => tx.tasks.byService(service.id))
     .some(
       (task) =>
         wantsToRun(task.desiredState) && task.status.state < TaskState.RUNNING && mountedBy(task).includes(volume),
     );
-  return isStarting ? now + POLL_MS : undefined;
+  return isStarting ? stalls.now + POLL_MS : undefined;
 }
 
 function needsTask(tx: ReadTx, state: BackupState): boolean {

@@ -12,6 +12,7 @@ import { meetsPlacement } from "../../../../proto/model/service/placement.ts";
 import { wantsToRun } from "../../../../proto/model/task/state.ts";
 import { sizedOptionsOf } from "../../../../proto/model/volume/sized.ts";
 import { isPerSlot, mountSourceForSlot, mountedBy, rejectsMount } from "../../../../proto/model/volume/storage.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { whyBlocked } from "../epochs/blocked.ts";
 import { operationOn } from "../epochs/busy.ts";
@@ -79,16 +80,16 @@ export function whyNotConvertible(tx: ReadTx, { copy, service }: SizedUse): stri
   return whyUnsupported(node, "btrfs") ?? whyUnsupported(node, "rsync");
 }
 
-export function conversionDeadlineOf(tx: ReadTx, { job, service }: SizedUse, now: UnixMs): UnixMs {
-  if (job?.work.value.final === true) return job.meta.createdAtMs + SWAP_MAX_MS;
+export function conversionDeadlineOf(tx: ReadTx, { job, service }: SizedUse, stalls: Stalls): UnixMs {
+  if (job?.work.value.final === true) return stalls.deadline({ fromMs: job.meta.createdAtMs, limitMs: SWAP_MAX_MS });
   const times = convertibleUsesOf(tx, service).map((use) => use.job?.status.changedAtMs ?? 0);
-  return (job === undefined ? now : Math.max(...times)) + STALL_MS;
+  return stalls.deadline({ fromMs: job === undefined ? stalls.now : Math.max(...times), limitMs: STALL_MS });
 }
 
 /** Returns undefined while the conversion may still succeed. */
-export function conversionErrorOf(tx: ReadTx, use: SizedUse, now: UnixMs): string | undefined {
+export function conversionErrorOf(tx: ReadTx, use: SizedUse, stalls: Stalls): string | undefined {
   if (use.job !== undefined && hasFailed(use.job)) return use.job.status.error;
-  if (now < conversionDeadlineOf(tx, use, now)) return whyNotConvertible(tx, use);
+  if (stalls.now < conversionDeadlineOf(tx, use, stalls)) return whyNotConvertible(tx, use);
   return use.job?.work.value.final === true
     ? "the final copy took too long: try again when less is being written"
     : "it made no progress: check that the service's tasks are healthy and that no backup is running";

@@ -7,7 +7,8 @@ import { equalValues } from "../../../../proto/base/equal.ts";
 import type { VolumeProtection } from "../../../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { failsOver } from "../../../../proto/model/volume/sized.ts";
-import { type NewId, type Pass, type Run, type StepResult, visit } from "../../../passes/pass.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
+import { type NewId, type Pass, type Run, type StepResult, type TimedRun, visit } from "../../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { WakeTimes } from "../../../passes/wake-times.ts";
@@ -19,7 +20,7 @@ import { promote } from "../replicas/promote.ts";
 import { promotionsOn } from "../replicas/promotion.ts";
 import { isLease, leaseOf } from "./leases.ts";
 import { currentLostWrites, lostBy } from "./lost-writes.ts";
-import { type Times, planProtection } from "./protection.ts";
+import { planProtection } from "./protection.ts";
 import { shutdownMove } from "./shutdown.ts";
 
 /** A change of one of these may affect any volume. */
@@ -34,7 +35,6 @@ export class FailoverPass implements Pass {
   readonly #watched = new Map<string, readonly string[]>();
   readonly #wakes = new WakeTimes();
   #hasNewService = false;
-  #leadsSince = Infinity;
 
   constructor(newId: NewId) {
     this.#newId = newId;
@@ -49,16 +49,15 @@ export class FailoverPass implements Pass {
       if (kind === "task" ? nodeIds.includes(object.nodeId) : SHARED_KINDS.has(kind)) this.#dirty.add(name);
   }
 
-  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
-    this.#leadsSince = Math.min(this.#leadsSince, now);
+  run(tx: WriteTx, now: UnixMs, limit: number, stalls: Stalls): UnixMs | null {
     if (this.#hasNewService) for (const { name } of tx.volumes.all().filter(isHome)) this.#dirty.add(name);
     this.#hasNewService = false;
     this.#wakes.moveDue(now, this.#dirty);
-    const run = { now, limit, leadsSince: this.#leadsSince };
+    const run = { now, limit, stalls };
     return visit(tx, this.#dirty, (name) => this.#volume(tx, name, run)) ? this.#wakes.next() : now;
   }
 
-  #volume(tx: WriteTx, name: string, run: Run & Times): StepResult {
+  #volume(tx: WriteTx, name: string, run: TimedRun): StepResult {
     for (const job of tx.volumeJobs.byVolume(name).filter(isLease)) {
       if (tx.volumes.get(job.ownerId) !== undefined) continue;
       if (!tx.fits(run.limit, [job])) return "full";
@@ -81,8 +80,8 @@ export class FailoverPass implements Pass {
   }
 
   /** Returns false if the transaction is full. */
-  #reconcile(tx: WriteTx, copy: NormalizedVolumeCopy, run: Run & Times): boolean {
-    const { created, kept, protection } = planProtection(tx, copy, run);
+  #reconcile(tx: WriteTx, copy: NormalizedVolumeCopy, run: TimedRun): boolean {
+    const { created, kept, protection } = planProtection(tx, copy, run.stalls);
     const lostWrites = currentLostWrites(tx, copy);
     const isSame = equalValues(protection, copy.protection) && equalValues(lostWrites, copy.lostWrites);
     const next = isSame ? undefined : { ...copy, protection, lostWrites };

@@ -10,6 +10,7 @@ import { epochOf } from "../../../../proto/model/volume/epoch.ts";
 import { isFinished } from "../../../../proto/model/volume/jobs.ts";
 import { FAILOVER_AFTER_DAEMON_MS, FAILOVER_AFTER_MS } from "../../../../proto/model/volume/lease.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { operationOn, restoreOrActivationOn } from "../epochs/busy.ts";
 import { whyWritersUnknown } from "../epochs/conflicts.ts";
@@ -25,13 +26,7 @@ export interface Plan {
   readonly created?: DesiredJob | undefined;
 }
 
-export interface Times {
-  readonly now: UnixMs;
-  /** A node that an earlier leader marked as down gets time to find this one. */
-  readonly leadsSince: UnixMs;
-}
-
-export function planProtection(tx: ReadTx, home: NormalizedVolumeCopy, times: Times): Plan {
+export function planProtection(tx: ReadTx, home: NormalizedVolumeCopy, stalls: Stalls): Plan {
   const desiredMs = desiredOptionsOf(tx, home)?.maxLossMs;
   if (desiredMs === undefined) return {};
   const node = tx.nodes.get(home.nodeId);
@@ -59,9 +54,9 @@ export function planProtection(tx: ReadTx, home: NormalizedVolumeCopy, times: Ti
     problem,
     standbyNodeId: standby?.id ?? "",
     standbyHostname: standby === undefined ? "" : nodeName(standby),
-    sinceMs: isUnchanged ? before.sinceMs : times.now,
+    sinceMs: isUnchanged ? before.sinceMs : stalls.now,
     lost: isUnchanged ? before.lost : problem !== "" && !isPlanned,
-    failoverAtMs: problem === "" && node !== undefined && isDown(node) ? failoverTime(node, times) : undefined,
+    failoverAtMs: problem === "" && node !== undefined && isDown(node) ? failoverTime(node, stalls) : undefined,
     shuttingDown,
     disarmReason,
   };
@@ -70,7 +65,8 @@ export function planProtection(tx: ReadTx, home: NormalizedVolumeCopy, times: Ti
   return { protection, created };
 }
 
-function failoverTime({ status: { downAtMs = 0, hostAnswers } }: NormalizedNode, { leadsSince }: Times): UnixMs {
+/** A home that an earlier leader marked as down gets time to find this one, because the clock excludes outages. */
+function failoverTime({ status: { downAtMs = 0, hostAnswers } }: NormalizedNode, stalls: Stalls): UnixMs {
   const waitMs = hostAnswers === true ? FAILOVER_AFTER_DAEMON_MS : FAILOVER_AFTER_MS;
-  return Math.max(downAtMs + waitMs, leadsSince + FAILOVER_AFTER_MS);
+  return stalls.deadline({ fromMs: downAtMs, limitMs: waitMs });
 }

@@ -13,7 +13,7 @@ import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { copyId } from "../copies.ts";
 import { createJob, hasFailed, hasSucceeded } from "../jobs.ts";
 import { engineOf } from "./source.ts";
-import { type MoveRun, type Step, countedFrom, failed, next } from "./step.ts";
+import { type MoveRun, type Step, failed, next } from "./step.ts";
 
 /** How long a round may go without progress. Tasks are stopped during the final one. */
 const STALL_MS = 600_000;
@@ -45,14 +45,16 @@ export function withNewRound(tx: WriteTx, move: NormalizedVolumeMove, newId: New
 
 /** Returns undefined once all jobs have succeeded. */
 export function awaitRound(tx: WriteTx, move: NormalizedVolumeMove, run: MoveRun): Step | undefined {
-  const { newId, now } = run;
+  const { newId, now, stalls } = run;
   const jobs = move.jobIds.flatMap((id) => tx.volumeJobs.get(id) ?? []);
   if (jobs.length !== move.volumes.length) return failed("its copy job was removed");
   if (jobs.every(hasSucceeded)) return undefined;
   const isFinal = move.phase === VolumeMove_Phase.FINISHING;
   const stallMs = isFinal ? FINAL_STALL_MS : STALL_MS;
-  const stalledAt = Math.max(...jobs.map(({ status }) => countedFrom(status.changedAtMs, run))) + stallMs;
-  const endsAt = isFinal ? countedFrom(move.phaseAtMs, run) + FINAL_MAX_MS : Infinity;
+  const stalledAt = Math.max(
+    ...jobs.map(({ status }) => stalls.deadline({ fromMs: status.changedAtMs, limitMs: stallMs })),
+  );
+  const endsAt = isFinal ? stalls.deadline({ fromMs: move.phaseAtMs, limitMs: FINAL_MAX_MS }) : Infinity;
   const check = `check the connection between ${move.sourceHostname} and ${move.targetHostname}`;
   if (now >= stalledAt) return failed(`the copy made no progress for ${printDuration(stallMs)}: ${check}`, true);
   if (now >= endsAt)
@@ -65,7 +67,7 @@ export function awaitRound(tx: WriteTx, move: NormalizedVolumeMove, run: MoveRun
   const delayMs = RETRY_DELAYS_MS[move.retries];
   const fatal = delayMs === undefined ? first : broken.find(wouldFailAgain);
   if (fatal !== undefined) return failed(`cannot copy volume ${fatal.volume}: ${fatal.status.error}`, true);
-  const retryAt = countedFrom(first.status.changedAtMs, run) + (delayMs ?? 0);
+  const retryAt = stalls.deadline({ fromMs: first.status.changedAtMs, limitMs: delayMs ?? 0 });
   if (now < retryAt) return { kind: "next", move, wakeAt: retryAt };
   const jobIds = jobs.map((job, index) => (hasFailed(job) ? startJob(tx, move, { index, id: newId() }) : job.id));
   return next({ ...move, jobIds, retries: move.retries + 1 });

@@ -6,6 +6,7 @@ import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
 import { drainMovesVolumes, hasMoveFailed, isMoveActive } from "../../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../../proto/model/volume/objects.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import { type NewId, type Pass, earlier } from "../../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
@@ -29,7 +30,6 @@ export class MovePass implements Pass {
   readonly #newId: NewId;
   /** IDs of nodes that are drained with their volumes. */
   readonly #draining = new Set<string>();
-  #since: UnixMs | undefined;
   #wakeAt: UnixMs | null = null;
   #hasChanged = true;
 
@@ -42,11 +42,10 @@ export class MovePass implements Pass {
     if (event.kind === "node" && drainMovesVolumes(event.object)) this.#draining.add(event.object.id);
   }
 
-  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
-    this.#since = Math.min(this.#since ?? now, now);
+  run(tx: WriteTx, now: UnixMs, limit: number, stalls: Stalls): UnixMs | null {
     if (!this.#hasChanged && (this.#wakeAt === null || this.#wakeAt > now)) return this.#wakeAt;
     this.#hasChanged = false;
-    const run = { now, since: this.#since, newId: this.#newId };
+    const run = { now, stalls, newId: this.#newId };
     const times = [...this.#draining].map((id) => (this.#drain(tx, id, limit) ? null : now));
     const moves = tx.volumeMoves
       .all()

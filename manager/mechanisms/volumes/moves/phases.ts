@@ -13,7 +13,7 @@ import { type MoveGroup, groupsOn, servicesOf } from "./group.ts";
 import { commitMove, inPhase, isReversible } from "./outcome.ts";
 import { arrivalOf, indispensable, preparationError, stopLimitMs, unprepared } from "./readiness.ts";
 import { whyStuck } from "./source.ts";
-import { type MoveRun, type Step, countedFrom, failed, next, waitFor } from "./step.ts";
+import { type MoveRun, type Step, failed, next, waitFor } from "./step.ts";
 import { isLeftByMove, whyUnfit } from "./target.ts";
 import { tasksOnSource } from "./tasks.ts";
 import { awaitTurn } from "./turn.ts";
@@ -71,16 +71,10 @@ function copying(tx: WriteTx, { group, move, target }: Checked, run: MoveRun): S
   const round = move.phase === COPYING ? awaitRound(tx, move, run) : undefined;
   if (round !== undefined) return round;
   const jobs = move.jobIds.flatMap((id) => tx.volumeJobs.get(id) ?? []);
-  const from = Math.max(
-    ...[move.phaseAtMs, ...jobs.map(({ status }) => status.changedAtMs)].map((at) => countedFrom(at, run)),
-  );
+  const from = Math.max(move.phaseAtMs, ...jobs.map(({ status }) => status.changedAtMs));
   const pending = unprepared(tx, group, move);
   if (pending !== undefined)
-    return waitFor(
-      move,
-      { what: pending.what, from: Math.max(from, countedFrom(pending.changedAtMs, run)), limitMs: TASKS_MAX_MS },
-      run,
-    );
+    return waitFor(move, { what: pending.what, from: Math.max(from, pending.changedAtMs), limitMs: TASKS_MAX_MS }, run);
   const needed = move.phase === COPYING ? indispensable(tx, group) : pendingRetirement(tx, move, target);
   if (needed !== undefined) return waitFor(move, { what: needed, from, limitMs: TASKS_MAX_MS }, run);
   const isBehind =

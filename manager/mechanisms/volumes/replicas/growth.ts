@@ -8,6 +8,7 @@ import { isTemplate } from "../../../../proto/model/task/template.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
 import { sizedOptionsOf } from "../../../../proto/model/volume/sized.ts";
 import { rejectsMount } from "../../../../proto/model/volume/storage.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { slotOfVolume } from "../backups/users.ts";
 import { whyBlocked } from "../epochs/blocked.ts";
@@ -46,15 +47,15 @@ export function growthsOf(tx: ReadTx, service: NormalizedService): readonly Grow
   });
 }
 
-export function growthDeadlineOf({ check, job }: Growth, now: UnixMs): UnixMs {
-  if (check !== undefined) return check.meta.createdAtMs + CONFIRM_MS;
-  return (job?.meta.createdAtMs ?? now) + GROWTH_MAX_MS;
+export function growthDeadlineOf({ check, job }: Growth, stalls: Stalls): UnixMs {
+  if (check !== undefined) return stalls.deadline({ fromMs: check.meta.createdAtMs, limitMs: CONFIRM_MS });
+  return stalls.deadline({ fromMs: job?.meta.createdAtMs ?? stalls.now, limitMs: GROWTH_MAX_MS });
 }
 
 /** Returns undefined while the growth may still succeed. */
-export function growthErrorOf(tx: ReadTx, growth: Growth, now: UnixMs): string | undefined {
+export function growthErrorOf(tx: ReadTx, growth: Growth, stalls: Stalls): string | undefined {
   const { check, home, job } = growth;
-  const isLate = now >= growthDeadlineOf(growth, now);
+  const isLate = stalls.now >= growthDeadlineOf(growth, stalls);
   if (job !== undefined && hasFailed(job)) return check === undefined || isLate ? job.status.error : undefined;
   if (isDown(tx.nodes.get(home.nodeId))) return "the node is down";
   return isLate ? "timed out" : operationOn(tx, home.name)?.message;

@@ -8,6 +8,7 @@ import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { epochOf, lineageOf } from "../../../../proto/model/volume/epoch.ts";
 import { isPrimary } from "../../../../proto/model/volume/replica-health.ts";
 import type { SizedOptions } from "../../../../proto/model/volume/sized.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { isAdmitted } from "../admission.ts";
 import { isHome } from "../copies.ts";
@@ -50,7 +51,7 @@ export function sourcesOf(tx: ReadTx, name: string): readonly Source[] {
 export function desiredJobs(
   tx: ReadTx,
   { home, options }: Source,
-  now: UnixMs,
+  stalls: Stalls,
 ): { readonly jobs: readonly DesiredJob[]; readonly recheckAtMs: UnixMs } {
   const { capacityBytes, replicaIntervalMs: intervalMs } = options;
   const own = { volume: home.name, ownerId: home.id };
@@ -67,7 +68,7 @@ export function desiredJobs(
       ({ phase, volumes }) =>
         phase > VolumeMove_Phase.PREPARING && phase < VolumeMove_Phase.STARTING && volumes.includes(home.name),
     )?.targetNodeId;
-  const { nodeIds, recheckAtMs } = placeReplicas(tx, { home, options, jobs, moveTargetId }, now);
+  const { nodeIds, recheckAtMs } = placeReplicas(tx, { home, options, jobs, moveTargetId }, stalls);
   const work = { $case: "replicate", value: { lineage: lineageOf(home), epoch: epochOf(home), intervalMs } } as const;
   const replicate = nodeIds.map((nodeId) => ({ ...own, nodeId, peerNodeId: home.nodeId, work }));
   return { jobs: [...resize, ...replicate], recheckAtMs };

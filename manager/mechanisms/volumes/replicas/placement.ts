@@ -14,6 +14,7 @@ import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects
 import { isReplica, replicaAgeLimitMs } from "../../../../proto/model/volume/replica-health.ts";
 import type { SizedOptions } from "../../../../proto/model/volume/sized.ts";
 import { hasBtrfs, isAvailable } from "../../placement/filters.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { copyId, copyOn, isHome } from "../copies.ts";
 import { awaitedReports } from "../epochs/conflicts.ts";
@@ -54,14 +55,19 @@ export interface ReplicaPlacement {
   readonly recheckAtMs: UnixMs;
 }
 
-export function placeReplicas(tx: ReadTx, volume: Replicated, now: UnixMs): ReplicaPlacement {
+export function placeReplicas(tx: ReadTx, volume: Replicated, stalls: Stalls): ReplicaPlacement {
+  const { now } = stalls;
   const replicated = { ...volume, rule: ruleOf(tx, volume.home) };
   const { home, moveTargetId, options, rule } = replicated;
   const isLent = moveTargetId !== undefined && isComplete(tx, home, moveTargetId);
   const desired = options.replicas - (isLent ? 2 : 1);
   const holders = replicated.jobs
     .filter(({ nodeId }) => nodeId !== moveTargetId && mayReceive(tx, rule, nodeId))
-    .map((job) => ({ job, until: goodUntil(tx, replicated, job), isComplete: isComplete(tx, home, job.nodeId) }))
+    .map((job) => ({
+      job,
+      until: goodUntil(tx, replicated, job, stalls),
+      isComplete: isComplete(tx, home, job.nodeId),
+    }))
     .sort((a, b) => Number(b.isComplete) - Number(a.isComplete) || a.job.meta.createdAtMs - b.job.meta.createdAtMs);
   const good = holders.filter(({ until }) => until > now);
   const best = good.slice(0, Math.max(0, desired));
@@ -102,17 +108,19 @@ function replicatedAt(tx: ReadTx, home: NormalizedVolumeCopy, nodeId: string): U
 }
 
 /** Until when the job counts as one of the replicas: Infinity if nothing is wrong with it. */
-function goodUntil(tx: ReadTx, replicated: Ruled, job: NormalizedVolumeJob): UnixMs {
+function goodUntil(tx: ReadTx, replicated: Ruled, job: NormalizedVolumeJob, stalls: Stalls): UnixMs {
   const { home, options } = replicated;
   const node = tx.nodes.get(job.nodeId);
   if (node === undefined || node.spec.availability === NodeSpec_Availability.DRAIN) return -Infinity;
   if (!couldRunOn(tx, replicated, node) || hasFailed(job)) return -Infinity;
-  if (isDown(node)) return (node.status.downAtMs ?? 0) + REPLACE_AFTER_MS;
+  if (isDown(node)) return stalls.deadline({ fromMs: node.status.downAtMs ?? 0, limitMs: REPLACE_AFTER_MS });
   const source = tx.nodes.get(home.nodeId);
   // No other node would do better while the home is unavailable.
   if (job.status.error === "" || source?.status.state !== NodeStatus_State.READY) return Infinity;
-  const since = [replicatedAt(tx, home, node.id), job.meta.createdAtMs, source.meta.updatedAtMs];
-  return Math.max(...since) + Math.max(REPLACE_AFTER_MS, replicaAgeLimitMs(options.replicaIntervalMs));
+  // The time of the last transfer is from a node's clock, which may be ahead.
+  const since = [Math.min(replicatedAt(tx, home, node.id), stalls.now), job.meta.createdAtMs, source.meta.updatedAtMs];
+  const limitMs = Math.max(REPLACE_AFTER_MS, replicaAgeLimitMs(options.replicaIntervalMs));
+  return stalls.deadline({ fromMs: Math.max(...since), limitMs });
 }
 
 /** `zones` are those of the other copies. The zone matters more than room, which can be made after a failure. */

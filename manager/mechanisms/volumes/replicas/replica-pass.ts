@@ -8,7 +8,16 @@ import { restoreHoldOf } from "../../../../proto/model/restore.ts";
 import { lineageOf, awaitsCancellation } from "../../../../proto/model/volume/epoch.ts";
 import { hasFailed } from "../../../../proto/model/volume/jobs.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
-import { type NewId, type Pass, type Run, type StepResult, earlier, visit } from "../../../passes/pass.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
+import {
+  type NewId,
+  type Pass,
+  type Run,
+  type StepResult,
+  type TimedRun,
+  earlier,
+  visit,
+} from "../../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { ConversionSteps } from "../conversion/steps.ts";
@@ -50,15 +59,15 @@ export class ReplicaPass implements Pass {
     } else this.#isAllDirty ||= SHARED_KINDS.has(event.kind);
   }
 
-  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+  run(tx: WriteTx, now: UnixMs, limit: number, stalls: Stalls): UnixMs | null {
     for (const [name, at] of this.#sized) if (this.#isAllDirty || at <= now) this.#dirty.add(name);
     this.#isAllDirty = false;
-    if (!visit(tx, this.#dirty, (name) => this.#volume(tx, name, { now, limit }))) return now;
+    if (!visit(tx, this.#dirty, (name) => this.#volume(tx, name, { now, limit, stalls }))) return now;
     const times = [...this.#sized.values()].filter((at) => at !== Infinity);
     return earlier([...times, this.#conversions.run(tx, { now, limit })]);
   }
 
-  #volume(tx: WriteTx, name: string, run: Run): StepResult {
+  #volume(tx: WriteTx, name: string, run: TimedRun): StepResult {
     const copies = tx.volumes.byName(name);
     if (copies.some(({ disk }) => (disk?.capacityBytes ?? 0) > 0)) this.#sized.set(name, Infinity);
     else this.#sized.delete(name);
@@ -75,10 +84,10 @@ export class ReplicaPass implements Pass {
   }
 
   /** Returns false if the transaction is full. */
-  #jobs(tx: WriteTx, source: Source, { limit, now }: Run): boolean {
+  #jobs(tx: WriteTx, source: Source, { limit, now, stalls }: TimedRun): boolean {
     const { home } = source;
     const { id, name } = home;
-    const { jobs, recheckAtMs } = desiredJobs(tx, source, now);
+    const { jobs, recheckAtMs } = desiredJobs(tx, source, stalls);
     const stored = tx.volumeJobs.byOwner(id).filter(isReplicaJob);
     const kept = stored.filter((job) => retryTimeOf(job) > now && jobs.some((desired) => isSame(job, desired)));
     const abortsGrowth = stored.some((job) => !kept.includes(job) && mayGrow(job, home));

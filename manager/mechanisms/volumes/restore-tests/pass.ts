@@ -8,10 +8,11 @@ import { RestoreTestRun } from "../../../../proto/gen/restore-tests.ts";
 import { pausesBackups } from "../../../../proto/model/recovery.ts";
 import { restoreHoldOf } from "../../../../proto/model/restore.ts";
 import type { NormalizedRestoreTest } from "../../../../proto/model/volume/objects.ts";
+import type { Stalls } from "../../../operations/stall-clock.ts";
 import { type NewId, type Pass, earlier } from "../../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
-import { failureOf, stallsAtMs } from "../backups/jobs.ts";
+import { failureOf, jobDeadline } from "../backups/jobs.ts";
 import { isRunning } from "../backups/runs.ts";
 import { currentCopies } from "../backups/source.ts";
 import { createJob, hasSucceeded, removeJobsOf } from "../jobs.ts";
@@ -31,6 +32,7 @@ const WATCHED_KINDS: ReadonlySet<string> = new Set(["backupDestination", "cluste
 interface Step {
   readonly tx: WriteTx;
   readonly now: UnixMs;
+  readonly stalls: Stalls;
   readonly limit: number;
   readonly newId: NewId;
 }
@@ -54,14 +56,14 @@ export class RestoreTestPass implements Pass {
     this.#isDirty ||= this.#haveSchedulesChanged || WATCHED_KINDS.has(kind);
   }
 
-  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+  run(tx: WriteTx, now: UnixMs, limit: number, stalls: Stalls): UnixMs | null {
     if (!this.#isDirty && now < (this.#nextAtMs ?? Infinity)) return this.#nextAtMs;
     for (const test of this.#haveSchedulesChanged ? rescheduled(tx, now, this.#newId) : []) {
       if (!tx.fits(limit, [test])) return now;
       putTest(tx, test);
     }
     this.#haveSchedulesChanged = false;
-    const step = { tx, now, limit, newId: this.#newId };
+    const step = { tx, now, stalls, limit, newId: this.#newId };
     const times: (UnixMs | null)[] = [];
     for (const test of tx.restoreTests.all().toSorted((a, b) => a.dueAtMs - b.dueAtMs)) {
       const { running, schedule } = test;
@@ -75,7 +77,7 @@ export class RestoreTestPass implements Pass {
   }
 }
 
-function advance({ now, tx }: Step, test: NormalizedRestoreTest, running: RestoreTestRun): UnixMs {
+function advance({ now, stalls, tx }: Step, test: NormalizedRestoreTest, running: RestoreTestRun): UnixMs {
   const [job] = tx.volumeJobs.byOwner(running.id);
   const end = (error: string): UnixMs => {
     removeJobsOf(tx, running.id);
@@ -86,20 +88,20 @@ function advance({ now, tx }: Step, test: NormalizedRestoreTest, running: Restor
   };
   if (job?.work?.$case !== "restoreTest") return end("it was interrupted: run it again");
   if (hasSucceeded(job)) return end("");
-  // A test's command reports no progress while it runs, so its timeout is added to the time that the job may stall.
-  const silentMs = job.work.value.command?.timeoutMs ?? 0;
-  const failure = failureOf(tx, job, now - silentMs);
-  return failure === undefined ? stallsAtMs(job) + silentMs : end(failure);
+  const deadline = jobDeadline(job, stalls);
+  const failure = failureOf(tx, job, { isStalled: now >= deadline });
+  return failure === undefined ? deadline : end(failure);
 }
 
 function startIfDue(step: Step, test: NormalizedRestoreTest, spec: RestoreTestSpec): UnixMs | null {
-  const { limit, now, tx } = step;
+  const { limit, now, stalls, tx } = step;
   if (now < test.dueAtMs) return test.dueAtMs;
   if (mustWait(tx, test)) return null;
   const stack = hasAdminSchedule(test) ? "" : (serviceScheduleOf(tx, test)?.stack ?? "");
   const plan = planOrObstacle(step, test, { spec, stack });
   if (typeof plan === "string") {
-    if (now < test.dueAtMs + OBSTACLE_MS) return test.dueAtMs + OBSTACLE_MS;
+    const deadline = stalls.deadline({ fromMs: test.dueAtMs, limitMs: OBSTACLE_MS });
+    if (now < deadline) return deadline;
     const run = RestoreTestRun.create({ id: step.newId(), isAsScheduled: true, stack, error: plan, endedAtMs: now });
     tx.restoreTests.update(withResult(test, run));
     return now;

@@ -22,6 +22,7 @@ import { NFS, VolumeCluster, local, specOf } from "../../../support/clusters/vol
 import { shop } from "../../../support/fixtures/shop.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { Bench, HOST_BIND, SHOP, assertDenied, replicas, service } from "./users/deployer/support/bench.ts";
+import { StallClock } from "../../../../manager/operations/stall-clock.ts";
 
 async function run(cluster: StackCluster, more: Partial<RunServiceRequest> = {}, as = cluster.control) {
   const { fake } = cluster;
@@ -279,7 +280,7 @@ test("a job is removed soon after its client disconnects, later if it is silent,
   const bench = await benchWith();
   const [killed, silent, inherited, alive] = [await run(bench), await run(bench), await run(bench), await run(bench)];
   const deps = { clock: new ManualClock(), store: bench.fake.store, random: seededRandom(1) };
-  const runLeases = new RunLeases(deps);
+  const runLeases = new RunLeases({ ...deps, stallClock: new StallClock() });
   void runLeases.run(t.signal);
   const watch = (ref: string, signal = t.signal) =>
     Array.fromAsync(watchRun({ ...deps, runLeases }, { ref }, { ...LOCAL, signal }));

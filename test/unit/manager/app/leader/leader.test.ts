@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ReconcileLoop } from "../../../../../manager/app/leader/reconcile-loop.ts";
+import { StallClock } from "../../../../../manager/operations/stall-clock.ts";
 import { type Pass } from "../../../../../manager/passes/pass.ts";
 import { PassRunner } from "../../../../../manager/passes/pass-runner.ts";
 import { Store } from "../../../../../manager/persistence/store/store.ts";
@@ -31,7 +32,14 @@ async function leading(action: (lab: Lab) => Promise<void>): Promise<void> {
   const store = new Store({ now: () => clock.now() });
   const proposer = new FakeProposer();
   store.attach(proposer);
-  const leader = new ReconcileLoop({ store, clock, random: seededRandom(1), logger: silentLogger, strict: true });
+  const leader = new ReconcileLoop({
+    store,
+    clock,
+    stallClock: new StallClock(),
+    random: seededRandom(1),
+    logger: silentLogger,
+    strict: true,
+  });
   const stop = new AbortController();
   const done = leader.run(stop.signal);
   try {
@@ -178,9 +186,14 @@ test("a new leader resumes from the stored state", async () => {
   await addNode(store, "n1");
   await addService(store, "s1");
   const stop = new AbortController();
-  const done = new ReconcileLoop({ store, clock, random: seededRandom(1), logger: silentLogger, strict: true }).run(
-    stop.signal,
-  );
+  const done = new ReconcileLoop({
+    store,
+    clock,
+    stallClock: new StallClock(),
+    random: seededRandom(1),
+    logger: silentLogger,
+    strict: true,
+  }).run(stop.signal);
   await settled();
   assert.deepEqual(states(store), [TaskState.ASSIGNED]);
   stop.abort();

@@ -27,6 +27,7 @@ import { FakeHost, NEW, OLD, packageOf } from "../../../../support/clusters/fake
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { addCluster, addNode, memoryStore } from "../../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
+import { StallClock } from "../../../../../manager/operations/stall-clock.ts";
 
 const TIMES = { monitorMs: 3_000, timeoutMs: 30_000, finishAfterMs: 100_000 };
 
@@ -42,11 +43,13 @@ export class UpgradeRig {
   findings: DoctorFinding[] = [];
   problems: Problem[] = [];
   laggingId = "";
+  #stallClock = new StallClock();
+  #resign: () => Promise<void> = () => Promise.resolve();
 
   /** Names that start with "m" are managers. */
   static async open(t: TestContext, names = "m1 m2 m3 w1 w2"): Promise<UpgradeRig> {
     const rig = new UpgradeRig();
-    const { clock, store } = rig;
+    const { store } = rig;
     await addCluster(store);
     for (const name of names.split(" ")) await rig.join(name);
     store.subscribe(({ events }) => {
@@ -55,27 +58,8 @@ export class UpgradeRig {
       ))
         rig.events.push(typeof attributes["node"] === "string" ? `${action} ${attributes["node"]}` : action);
     });
-    const stop = new AbortController();
-    const running = new MaintenanceLoop({
-      store,
-      clock,
-      logger: { ...silentLogger, warn: (_text, fields) => assert.fail(JSON.stringify(fields)) },
-      log: {
-        members: () => rig.members(),
-        transferLeadership: (to) => {
-          if (rig.canTransfer) rig.leaderId = rig.members().find(({ raftId }) => raftId === to)?.nodeId ?? "";
-          return Promise.resolve();
-        },
-      },
-      sessionIdOf: (id) => (rig.host(id).isUp ? String(rig.host(id).starts) : undefined),
-      problems: () => rig.problems,
-      examineNetwork: () => Promise.resolve({ findings: rig.findings }),
-      drivers: [upgradeDriver(store)],
-    }).run(stop.signal);
-    t.after(async () => {
-      stop.abort();
-      await running;
-    });
+    rig.#lead();
+    t.after(() => rig.#resign());
     return rig;
   }
 
@@ -156,6 +140,42 @@ export class UpgradeRig {
 
   untilStep(id: string, state: MaintenanceStep_State): Promise<void> {
     return this.#until(() => this.maintenance.steps.some((step) => step.nodeId === id && step.state === state));
+  }
+
+  /** Lets time pass without a leader. The next one has either seen the outage or just started. */
+  async loseLeader(ms: number, next: "witness" | "restarted"): Promise<void> {
+    await this.#resign();
+    await this.clock.advance(ms);
+    if (next === "restarted") this.#stallClock = new StallClock();
+    else this.#stallClock.skip({ fromMs: this.clock.now() - ms, toMs: this.clock.now() });
+    this.#lead();
+  }
+
+  #lead(): void {
+    const { clock, store } = this;
+    this.#stallClock.read(clock.now());
+    const stop = new AbortController();
+    const running = new MaintenanceLoop({
+      store,
+      clock,
+      stallClock: this.#stallClock,
+      logger: { ...silentLogger, warn: (_text, fields) => assert.fail(JSON.stringify(fields)) },
+      log: {
+        members: () => this.members(),
+        transferLeadership: (to) => {
+          if (this.canTransfer) this.leaderId = this.members().find(({ raftId }) => raftId === to)?.nodeId ?? "";
+          return Promise.resolve();
+        },
+      },
+      sessionIdOf: (id) => (this.host(id).isUp ? String(this.host(id).starts) : undefined),
+      problems: () => this.problems,
+      examineNetwork: () => Promise.resolve({ findings: this.findings }),
+      drivers: [upgradeDriver(store)],
+    }).run(stop.signal);
+    this.#resign = () => {
+      stop.abort();
+      return running;
+    };
   }
 
   async #until(isMet: () => boolean): Promise<void> {

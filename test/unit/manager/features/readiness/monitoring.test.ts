@@ -17,6 +17,7 @@ import { normalizeUser } from "../../../../../proto/model/users/user.ts";
 import { addNode } from "../../../../support/manager/cluster-state.ts";
 import { LOCAL, ManagerGroup } from "../../../../support/manager/manager-group.ts";
 import { BASELINE, NO_BTRFS, openWorld } from "./world.ts";
+import { StallClock } from "../../../../../manager/operations/stall-clock.ts";
 
 async function openDaily(duringCheck?: () => Promise<void>) {
   let runs = 0;
@@ -32,7 +33,10 @@ async function openDaily(duringCheck?: () => Promise<void>) {
   const lead = async (hours: number) => {
     runs = 0;
     const term = new AbortController();
-    const running = checkClusterDaily({ ...world.deps, logger: silentLogger }, term.signal);
+    const running = checkClusterDaily(
+      { ...world.deps, stallClock: new StallClock(), logger: silentLogger },
+      term.signal,
+    );
     await world.clock.advance(hours * 3_600_000);
     term.abort();
     await running;

@@ -52,7 +52,8 @@ class Group extends RouteCluster {
       readBarrier: () => (this.hasQuorum ? Promise.resolve() : Promise.reject(unavailable("no quorum"))),
       removeMember: (raftId: number) => Promise.resolve(void this.members.delete(raftId.toString(36))),
     };
-    return new ManagerReplacer({ store: this.fake.store, log, clock: this.#clock, logger: silentLogger });
+    const { stallClock, store } = this.fake;
+    return new ManagerReplacer({ store, stallClock, log, clock: this.#clock, logger: silentLogger });
   }
 
   patch(id: string, patch: Patch): void {

@@ -283,7 +283,9 @@ test("replicas follow a move to their own node", () => {
   const desiredWith = (phase: VolumeMove_Phase): readonly string[] =>
     cluster.commit((tx) => {
       tx.volumeMoves.create(withMeta({ ...move, phase }));
-      const jobs = sourcesOf(tx, "data").flatMap((source) => desiredJobs(tx, source, tx.atMs).jobs);
+      const jobs = sourcesOf(tx, "data").flatMap(
+        (source) => desiredJobs(tx, source, cluster.stallClock.read(tx.atMs)).jobs,
+      );
       tx.volumeMoves.remove(move.id);
       return jobs.map(({ nodeId }) => nodeId);
     });

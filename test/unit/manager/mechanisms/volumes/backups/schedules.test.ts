@@ -158,7 +158,8 @@ test("a backup waits for a move, and one that the move interrupts is repeated wi
     tx.volumeMoves.create(withMeta(move));
     tx.volumeJobs.update({ ...job, status: { ...job.status, state: VolumeJobStatus_State.FAILED, error: "sealed" } });
     for (const event of tx.eventsSince(0)) pass.observe(event);
-    pass.run(tx, pass.run(tx, cluster.nowMs, 100) ?? 0, 100);
+    const runAt = (now: number) => pass.run(tx, now, 100, cluster.stallClock.read(now));
+    runAt(runAt(cluster.nowMs) ?? 0);
     assert.deepEqual(tx.volumeJobs.all(), []);
     tx.volumeMoves.remove(move.id);
   });
