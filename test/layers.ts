@@ -48,8 +48,8 @@ export const DEPLOY_ORDER: readonly (readonly string[])[] = [
 export const MANAGER_ORDER: readonly string[] = [
   "raft",
   ...within("persistence", ["store", "replication"]),
-  "passes",
   "operations",
+  "passes",
   ...within("mechanisms", [
     "calls",
     "registration",

@@ -3,7 +3,7 @@
 import type { TestContext } from "node:test";
 import { beginRecovery } from "../../../../manager/features/state-backup/recovery/begin.ts";
 import { planRecovery } from "../../../../manager/features/state-backup/recovery/plan.ts";
-import { theCluster } from "../../../../manager/lifecycle/cluster/cluster.ts";
+import { theCluster } from "../../../../manager/persistence/store/lookups.ts";
 import { RunLeases } from "../../../../manager/features/one-off/leases.ts";
 import { current } from "../../../../manager/features/maintenance/run.ts";
 import type { MemberView } from "../../../../manager/persistence/replication/group-log.ts";
