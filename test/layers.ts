@@ -120,7 +120,12 @@ const PURE_MANAGER_DIRECTORIES = [
 
 const LAYERS: readonly Layer[] = [
   { name: "proto/gen", files: /^proto\/gen\//, may: /^proto\/gen\//, packages: ANY },
-  { name: "proto/base", files: /^proto\/base\//, may: NONE, packages: /^node:/ },
+  {
+    name: "proto/base",
+    files: /^proto\/base\//,
+    may: NONE,
+    packages: /^(node:|(async-mutex|ipaddr\.js|lru-cache|re2js)$)/,
+  },
   { name: "proto/parse", files: /^proto\/parse\//, may: /^proto\/base\//, packages: NONE, forbidden: PURE },
   {
     name: "proto/model",

@@ -75,7 +75,7 @@ async function plainExports(
     const text = readFileSync(join(absWorkingDir, path), "utf8");
     if (MUTABLE_EXPORT.test(text))
       throw new Error(`${path}: the CLI's loader copies exports, so they must be constant`);
-    return !REEXPORT.test(text);
+    return path.endsWith(".ts") && !REEXPORT.test(text);
   });
   const { metafile } = await build({ absWorkingDir, outdir, entryPoints, format: "esm", write: false, metafile: true });
   return new Map(Object.values(metafile.outputs).map(({ entryPoint, exports }) => [entryPoint, exports]));

@@ -27,11 +27,15 @@ const lazyBuiltins: Plugin = {
   },
 };
 
-/** Generated codecs and gRPC are a large part of every daemon, and their variables' names add nothing to a stack trace. */
+/** The generated codecs and the packages that every daemon loads. */
+const ALWAYS_LOADED =
+  /\/proto\/gen\/[^/]+\.ts$|\/node_modules\/(@grpc|@bufbuild|async-mutex|commander|dns-packet|ipaddr\.js)\/.+\.js$/;
+
+/** Those are a large part of a daemon, and their variables' names add nothing to a stack trace. */
 const shortVariables: Plugin = {
   name: "short-variables",
   setup(bundler) {
-    bundler.onLoad({ filter: /\/proto\/gen\/[^/]+\.ts$|\/@grpc\/grpc-js\/.+\.js$/ }, async ({ path }) => {
+    bundler.onLoad({ filter: ALWAYS_LOADED }, async ({ path }) => {
       const options = {
         loader: path.endsWith(".ts") ? "ts" : "js",
         minifyIdentifiers: true,
@@ -43,7 +47,26 @@ const shortVariables: Plugin = {
   },
 };
 
+/**
+ * esbuild splits chunks only at import(), so each library that proto/base/on-demand.cjs requires is left out here and
+ * added to `entryPoints`, to be bundled as a file of its own.
+ */
+function onDemandFiles(entryPoints: Record<string, string>): Plugin {
+  return {
+    name: "on-demand-files",
+    setup(bundler) {
+      bundler.onResolve({ filter: /^[@\w]/ }, ({ importer, path }) => {
+        if (basename(importer) !== "on-demand.cjs") return undefined;
+        const name = `library-${path.replaceAll(/\W+/g, "-")}`;
+        entryPoints[name] = path;
+        return { path: `./${name}.cjs`, external: true };
+      });
+    },
+  };
+}
+
 export async function bundleDaemon(common: BuildOptions): Promise<void> {
+  const libraries: Record<string, string> = {};
   await build({
     ...common,
     entryPoints: {
@@ -58,10 +81,19 @@ export async function bundleDaemon(common: BuildOptions): Promise<void> {
     format: "esm",
     // grpc-js requires it only for the channelz and ORCA services, whose .proto files are not bundled either.
     external: [...(common.external ?? []), "@grpc/proto-loader"],
-    plugins: [lazyBuiltins, shortVariables],
+    plugins: [lazyBuiltins, shortVariables, onDemandFiles(libraries)],
     minifyWhitespace: true,
     minifySyntax: true,
     // Node prints the source line of an uncaught exception.
+    lineLimit: 200,
+  });
+  await build({
+    ...common,
+    entryPoints: libraries,
+    format: "cjs",
+    outExtension: { ".js": ".cjs" },
+    banner: {},
+    minifyWhitespace: true,
     lineLimit: 200,
   });
 }

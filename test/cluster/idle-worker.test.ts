@@ -35,7 +35,7 @@ async function restartAndReport(): Promise<Loaded> {
 }
 
 const loaded = await restartAndReport();
-const chunks = loaded.urls.filter((url) => /\/dist\/[^/]+\.js$/.test(url)).map((url) => fileURLToPath(url));
+const chunks = loaded.urls.filter((url) => /\/dist\/[^/]+\.c?js$/.test(url)).map((url) => fileURLToPath(url));
 const sources = chunks.flatMap(
   (path) => (JSON.parse(readFileSync(`${path}.map`, "utf8")) as { readonly sources: readonly string[] }).sources,
 );
@@ -47,8 +47,11 @@ test("only the packages that a worker needs are loaded", () => {
     "@grpc/grpc-js",
     "@js-sdsl/ordered-map",
     "@leichtgewicht/ip-codec",
+    "async-mutex",
     "commander",
     "dns-packet",
+    "ipaddr.js",
+    "lru-cache",
   ]);
 });
 
