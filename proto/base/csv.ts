@@ -2,6 +2,7 @@
 // double quotes, and a quote inside it is doubled.
 
 import { invalid } from "./errors.ts";
+import { loadCsv } from "./on-demand.cjs";
 
 export interface CsvField {
   readonly key: string;
@@ -9,25 +10,21 @@ export interface CsvField {
   readonly value: string | undefined;
 }
 
-/** One field and its terminator. */
-const FIELD = /(?:"((?:[^"]|"")*)"|([^",]*))(,|$)/y;
+/** A value may contain line breaks, so records end at a byte that UTF-8 never contains. */
+const ONE_RECORD = { record_delimiter: Buffer.of(0xff) };
 
 /** Throws InvalidArgument for an unclosed quote or a quote in the middle of a field. */
 export function parseCsvFields(text: string): readonly CsvField[] {
-  const fields: string[] = [];
-  FIELD.lastIndex = 0;
-  for (let end: string | undefined = ","; end === ",";) {
-    const at = FIELD.lastIndex;
-    const match = FIELD.exec(text);
-    if (match === null)
-      throw invalid(
-        `invalid value ${JSON.stringify(text)}: misplaced double quote in ${text.slice(at)}: quote the whole field, as in "source=a,b", and double any quote inside it`,
-      );
-    const [, quoted, plain = ""] = match;
-    end = match[3];
-    fields.push(quoted === undefined ? plain : quoted.replaceAll('""', '"'));
+  const { CsvError, parse } = loadCsv();
+  try {
+    const [fields = []] = parse(text, ONE_RECORD);
+    return fields.filter((field) => field !== "").map(keyAndValue);
+  } catch (error) {
+    if (!(error instanceof CsvError)) throw error;
+    throw invalid(
+      `invalid value ${JSON.stringify(text)}: misplaced double quote in field ${Number(error["index"]) + 1}: quote the whole field, as in "source=a,b", and double any quote inside it`,
+    );
   }
-  return fields.filter((field) => field !== "").map(keyAndValue);
 }
 
 function keyAndValue(field: string): CsvField {

@@ -1,5 +1,6 @@
-// Parses, compares and formats IPv4 and IPv6 addresses and subnets.
+// IPv4 and IPv6 addresses and subnets as numbers, on which allocators can do arithmetic. ipaddr.js parses and prints them.
 
+import ipaddr from "ipaddr.js";
 import { defined } from "./assert.ts";
 
 /** A subnet, or a single address if `prefix` equals `bits`. */
@@ -10,8 +11,11 @@ export interface IpRange {
   readonly prefix: number;
 }
 
-const IPV4 = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})$/;
-const IPV6_GROUPS = 8;
+/** ipaddr.js also accepts the forms of inet_aton ("1.2.3", "0x7f.1"), zones and an embedded IPv4 address. */
+const IPV4 = /^\d{1,3}(?:\.\d{1,3}){3}$/;
+const IPV6 = /^[0-9a-f]{0,4}(?::[0-9a-f]{0,4}){2,8}$/i;
+/** ipaddr.js would read an octet with these as octal, and stored addresses mean it as decimal. */
+const LEADING_ZEROS = /\b0+(?=\d)/g;
 
 /** Parses an address or a CIDR subnet. An IPv4-mapped address (`::ffff:10.0.0.7`) is read as IPv4. */
 export function parseIpRange(text: string): IpRange | undefined {
@@ -39,19 +43,23 @@ export function toIpRange(text: string): IpRange {
 }
 
 function parseIpv4(text: string): bigint | undefined {
-  const octets = IPV4.exec(text)?.slice(1).map(Number);
-  if (octets === undefined || octets.some((octet) => octet > 255)) return undefined;
-  return BigInt(octets.reduce((sum, octet) => sum * 256 + octet, 0));
+  if (!IPV4.test(text)) return undefined;
+  const octets = unlessMalformed(() => ipaddr.IPv4.parse(text.replace(LEADING_ZEROS, "")).octets);
+  return octets && BigInt(octets.reduce((sum, octet) => sum * 256 + octet, 0));
 }
 
 function parseIpv6(text: string): bigint | undefined {
-  const halves = text.split("::");
-  const [head = [], tail = []] = halves.map((half) => (half === "" ? [] : half.split(":")));
-  const omitted = IPV6_GROUPS - head.length - tail.length;
-  if (halves.length > 2 || (halves.length === 2 ? omitted < 1 : omitted !== 0)) return undefined;
-  const groups = [...head, ...Array.from({ length: omitted }, () => "0"), ...tail];
-  if (!groups.every((group) => /^[0-9a-f]{1,4}$/i.test(group))) return undefined;
-  return BigInt(`0x${groups.map((group) => group.padStart(4, "0")).join("")}`);
+  if (!IPV6.test(text)) return undefined;
+  return unlessMalformed(() => ipaddr.IPv6.parse(text).parts)?.reduce((sum, part) => (sum << 16n) | BigInt(part), 0n);
+}
+
+function unlessMalformed<T>(parse: () => T): T | undefined {
+  try {
+    return parse();
+  } catch {
+    // ipaddr.js throws a plain Error for malformed text, and asking `isValid` first would parse it twice.
+    return undefined;
+  }
 }
 
 /** Clears the host bits. */
@@ -109,11 +117,7 @@ export function ipBytes(text: string): Buffer {
 /** Formats 4 or 16 bytes as `printAddress` does. */
 export function ipText(bytes: Uint8Array): string {
   if (bytes.length !== 16) return bytes.subarray(0, 4).join(".");
-  const groups = Buffer.from(bytes).toString("hex").match(/.{4}/g) ?? [];
-  const text = groups.map((group) => group.replace(/^0{1,3}/, "")).join(":");
-  const [zeros] = [...text.matchAll(/\b0(?::0)+\b/g)].sort((a, b) => b[0].length - a[0].length);
-  if (zeros === undefined) return text;
-  return `${text.slice(0, zeros.index).replace(/:$/, "")}::${text.slice(zeros.index + zeros[0].length + 1)}`;
+  return new ipaddr.IPv6([...bytes]).toRFC5952String();
 }
 
 /** "10.0.0.2/24" becomes "10.0.0.2". */

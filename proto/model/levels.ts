@@ -2,6 +2,8 @@
 // the older one drops fields that it does not know. New features are therefore stored only once every manager supports
 // their level. See decision 0037 in docs/internals/decisions.
 
+import { loadSemverCoerce } from "../base/on-demand.cjs";
+
 /** Must match package.json. */
 export const VERSION = "0.5.0";
 
@@ -29,8 +31,9 @@ export function firstReleaseOfLevel(level: number): string {
 
 /** The level of a version that a node reports. An unparsable version is level 1, and a newer one has our level. */
 export function levelOfVersion(version: string): number {
-  const parts = versionParts(version);
-  return Math.max(1, FIRST_RELEASES.findLastIndex((first) => !isBefore(parts, versionParts(first))) + 1);
+  // Coercion drops a suffix such as "-rc.1", because a release candidate has the level of its release.
+  const release = /^v?\d+\.\d+\.\d/.test(version) ? loadSemverCoerce()(version) : null;
+  return release === null ? 1 : Math.max(1, FIRST_RELEASES.findLastIndex((first) => release.compare(first) >= 0) + 1);
 }
 
 export function releaseOfVersion(version: string): ReleaseInfo {
@@ -40,15 +43,4 @@ export function releaseOfVersion(version: string): ReleaseInfo {
 /** A peer that reports no level is the first release. */
 export function releaseInfoOrFirst(reported: ReleaseInfo | undefined): ReleaseInfo {
   return reported === undefined || reported.level === 0 ? { level: 1, version: firstReleaseOfLevel(1) } : reported;
-}
-
-function versionParts(version: string): readonly number[] {
-  const [, ...parts] = /^v?(\d{1,9})\.(\d{1,9})\.(\d{1,9})/.exec(version) ?? [];
-  return parts.map(Number);
-}
-
-function isBefore(a: readonly number[], b: readonly number[]): boolean {
-  if (a.length === 0) return true;
-  const at = b.findIndex((part, index) => part !== a[index]);
-  return at >= 0 && (a[at] ?? 0) < (b[at] ?? 0);
 }

@@ -1,4 +1,6 @@
 // Splits a command string into arguments. Only quotes and backslashes are special: nothing is expanded.
+// The shlex package fails the test of the dialects in test/unit/proto/parse/parse.test.ts: it has no comments, no
+// escapes of Compose and no Unicode whitespace, and none of that can be configured.
 
 import { invalid } from "../base/errors.ts";
 
