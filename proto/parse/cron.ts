@@ -1,40 +1,29 @@
-// Parses cron expressions, either five fields (minute, hour, day of month, month, day of week) or a macro such as
-// @daily, into sets of matching values. cron-next.ts computes run times.
+// Parses cron expressions: five fields (minute, hour, day of month, month, day of week) or a macro such as @daily.
+// croner finds the matching times. This file limits it to the grammar of Vixie cron, and words the errors.
 
+import type { UnixMs } from "../base/clock.ts";
 import { type SwarmError, invalid } from "../base/errors.ts";
+import { loadCroner } from "../base/on-demand.cjs";
 
+/** A schedule on a wall clock without daylight saving. cron-next.ts applies it to a time zone. */
 export interface Cron {
-  readonly minutes: ReadonlySet<number>;
-  readonly hours: ReadonlySet<number>;
-  readonly days: ReadonlySet<number>;
-  /** 1 is January. */
-  readonly months: ReadonlySet<number>;
-  /** 0 is Sunday. */
-  readonly weekdays: ReadonlySet<number>;
-  /** Both day fields are restricted, so a day matches if either does (as in Vixie cron). */
-  readonly eitherDay: boolean;
+  /** The first matching minute after a time, or undefined if there is none. Both are wall clock times, read as UTC. */
+  readonly nextAfter: (wallMs: UnixMs) => UnixMs | undefined;
+  readonly isEveryHour: boolean;
 }
 
 interface Field {
   readonly name: string;
-  readonly min: number;
-  readonly max: number;
-  /** Names for the values, starting at `min`. */
-  readonly words?: readonly string[];
+  readonly values: string;
+  readonly stepMax: number;
 }
 
-const FIELDS: readonly [Field, Field, Field, Field, Field] = [
-  { name: "minute", min: 0, max: 59 },
-  { name: "hour", min: 0, max: 23 },
-  { name: "day of month", min: 1, max: 31 },
-  {
-    name: "month",
-    min: 1,
-    max: 12,
-    words: ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"],
-  },
-  // Sunday is 0 and 7.
-  { name: "day of week", min: 0, max: 7, words: ["sun", "mon", "tue", "wed", "thu", "fri", "sat"] },
+const FIELDS: readonly Field[] = [
+  { name: "minute", values: "0 to 59", stepMax: 60 },
+  { name: "hour", values: "0 to 23", stepMax: 24 },
+  { name: "day of month", values: "1 to 31", stepMax: 31 },
+  { name: "month", values: "1 to 12 or a name from jan to dec", stepMax: 12 },
+  { name: "day of week", values: "0 to 7 or a name from sun to sat", stepMax: 7 },
 ];
 
 const MACROS: ReadonlyMap<string, string> = new Map([
@@ -47,6 +36,10 @@ const MACROS: ReadonlyMap<string, string> = new Map([
   ["@hourly", "0 * * * *"],
 ]);
 
+/** "*", "5" or "1-5", each with an optional step. This excludes croner's extensions, such as "L" and "5#2". */
+const ITEM = /^(?:\*|(?:\d{1,4}|[a-z]{3})(?:-(?:\d{1,4}|[a-z]{3}))?)(?:\/\d{1,4})?$/;
+/** `sloppyRanges` allows "5/2", which runs from 5 to the maximum. */
+const OPTIONS = { mode: "5-part", sloppyRanges: true, utcOffset: 0 } as const;
 const LENGTH_MAX = 256;
 
 /** Throws InvalidArgument, naming the invalid field. */
@@ -62,57 +55,35 @@ export function parseCron(expression: string): Cron {
       expression,
       `it must have five fields (minute, hour, day of month, month, day of week), for example "*/5 * * * *"`,
     );
-  const [minutes, hours, days, months, weekdays] = FIELDS.map((field, at) =>
-    numbersOf(field, { text: parts[at] ?? "", expression }),
-  ) as [Set<number>, Set<number>, Set<number>, Set<number>, Set<number>];
-  if (weekdays.delete(7)) weekdays.add(0);
-  const eitherDay = parts[2]?.startsWith("*") === false && parts[4]?.startsWith("*") === false;
-  return { minutes, hours, days, months, weekdays, eitherDay };
+  const { Cron: Schedule, CronPattern } = loadCroner();
+  const pattern = FIELDS.map((field, at) =>
+    (parts[at] ?? "")
+      .split(",")
+      .map((item) => checkedItem(field, { item, expression }))
+      .join(","),
+  ).join(" ");
+  // As in Vixie cron, a day must match both day fields if one starts with a star, and otherwise either.
+  const domAndDow = [parts[2], parts[4]].some((part) => part?.startsWith("*"));
+  const schedule = new Schedule(pattern, { ...OPTIONS, domAndDow });
+  return {
+    nextAfter: (wallMs) => schedule.nextRun(new Date(wallMs))?.getTime(),
+    isEveryHour: new CronPattern(pattern, undefined, OPTIONS).hour.every(Boolean),
+  };
 }
 
-interface Part {
-  readonly text: string;
-  readonly expression: string;
-}
-
-function numbersOf(field: Field, part: Part): Set<number> {
-  const numbers = new Set<number>();
-  for (const item of part.text.split(",")) {
-    const { from, to, step } = rangeOf(field, { ...part, text: item });
-    for (let number = from; number <= to; number += step) numbers.add(number);
-  }
-  return numbers;
-}
-
-/** Parses "*", "5" or "1-5", each with an optional step such as "/2". "5/2" runs from 5 to the maximum. */
-function rangeOf(field: Field, part: Part): { readonly from: number; readonly to: number; readonly step: number } {
-  const match = /^(\*|[a-z\d]+)(?:-([a-z\d]+))?(?:\/(\d{1,4}))?$/.exec(part.text);
-  if (match === null || (match[1] === "*" && match[2] !== undefined)) throw invalidItem(field, part);
-  const [, first = "", last, step] = match;
-  // An open range ends at 6, so that Sunday is not counted twice.
-  const end = field.words?.[0] === "sun" && last === undefined ? 6 : field.max;
-  const from = first === "*" ? field.min : numberOf(field, { ...part, text: first });
-  const isOpen = first === "*" || (last === undefined && step !== undefined);
-  const named = last === undefined ? from : numberOf(field, { ...part, text: last });
-  const to = isOpen ? end : last === "sun" ? 7 : named;
-  const by = step === undefined ? 1 : Number(step);
-  if (from > to || by === 0) throw invalidItem(field, part);
-  return { from, to, step: by };
-}
-
-function numberOf(field: Field, part: Part): number {
-  const word = field.words?.indexOf(part.text) ?? -1;
-  if (word >= 0) return word + field.min;
-  const number = /^\d{1,4}$/.test(part.text) ? Number(part.text) : NaN;
-  if (!(number >= field.min && number <= field.max)) throw invalidItem(field, part);
-  return number;
-}
-
-function invalidItem({ name, min, max, words }: Field, { text, expression }: Part): SwarmError {
-  const also = words === undefined ? "" : ` or a name from ${words[0]} to ${words.at(-1)}`;
-  return invalidSchedule(
+/** Returns one item of a field's list as croner needs it. It is checked alone, so that the error can quote it. */
+function checkedItem(field: Field, { expression, item }: Readonly<Record<"item" | "expression", string>>): string {
+  // croner rejects a step beyond the field's range, and reads "sun-sun" as one day.
+  const adapted = item
+    .replace(/(?<=\/)\d+/, (step) => String(Math.min(Number(step), field.stepMax)))
+    .replace("-sun", field === FIELDS.at(-1) ? "-7" : "$&");
+  const alone = FIELDS.map((each) => (each === field ? adapted : "*")).join(" ");
+  // An open range of weekdays ends at 6, so it cannot start at 7.
+  const isAllowed = ITEM.test(item) && !(field === FIELDS.at(-1) && /^0*7\//.test(item));
+  if (item === "*" || (isAllowed && loadCroner().Cron.validate(alone, OPTIONS).valid)) return adapted;
+  throw invalidSchedule(
     expression,
-    `"${text}" is not a valid ${name}: it must be *, a number from ${min} to ${max}${also}, a range, or a list of them, each with an optional /STEP`,
+    `"${item}" is not a valid ${field.name}: it must be *, a number from ${field.values}, a range, or a list of them, each with an optional /STEP`,
   );
 }
 

@@ -3,20 +3,15 @@
 //   skipped ones.
 // - A schedule that names hours follows the wall clock. A skipped time runs once after the jump, and a repeated time
 //   runs only the first time.
+// croner's own time zones fail the test of a skipped time in test/unit/proto/parse/cron.test.ts: they drop the day's run
+// of "*/15 2 * * *". So croner sees only wall clock times.
 
 import type { UnixMs } from "../../base/clock.ts";
 import { SwarmError } from "../../base/errors.ts";
 import type { Cron } from "../../parse/cron.ts";
 
 const MINUTE_MS = 60_000;
-const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
-
-/** Upper limits on zone offsets from UTC. */
-const AHEAD_MAX_MS = 15 * HOUR_MS;
-const BEHIND_MAX_MS = 13 * HOUR_MS;
-/** February 29 can be eight years away. */
-const DAYS_MAX = 8 * 366 + 2;
 
 /** Returns a zone's offset from UTC at a given time, in ms. */
 export type ZoneOffset = (at: UnixMs) => number;
@@ -51,43 +46,14 @@ export function nextRun(
   cron: Cron,
   options: { readonly offset: ZoneOffset; readonly after: UnixMs },
 ): UnixMs | undefined {
-  const { offset, after } = options;
-  const today = Math.floor((after + offset(after)) / DAY_MS);
-  // Checks adjacent days too, because setting the clock back at midnight can make days overlap.
-  for (let day = today - 1; day < today + DAYS_MAX; day += 1) {
-    const first = firstOfDay(cron, { day, offset, after });
-    if (first === undefined) continue;
-    const inNextDay = firstOfDay(cron, { day: day + 1, offset, after });
-    return inNextDay === undefined ? first : Math.min(first, inNextDay);
+  for (let { after } = options; ;) {
+    const minute = Math.floor(after / MINUTE_MS) * MINUTE_MS;
+    const horizon = minute + DAY_MS;
+    const next = nextAcross(cron, after, changeBetween({ from: minute - DAY_MS, to: horizon }, options.offset));
+    if (next === undefined || next <= horizon) return next;
+    // The offset may differ beyond the horizon, so compute a distant run again from the day before it.
+    after = Math.max(horizon, next - DAY_MS);
   }
-  return undefined;
-}
-
-function matchesDay(cron: Cron, day: number): boolean {
-  const date = new Date(day * DAY_MS);
-  if (!cron.months.has(date.getUTCMonth() + 1)) return false;
-  const inMonth = cron.days.has(date.getUTCDate());
-  const inWeek = cron.weekdays.has(date.getUTCDay());
-  return cron.eitherDay ? inMonth || inWeek : inMonth && inWeek;
-}
-
-/** `day` counts local days since 1970-01-01. */
-function firstOfDay(
-  cron: Cron,
-  options: { readonly day: number; readonly offset: ZoneOffset; readonly after: UnixMs },
-): UnixMs | undefined {
-  const { day, offset, after } = options;
-  if (!matchesDay(cron, day)) return undefined;
-  const change = changeAround(day * DAY_MS, offset);
-  if ((day + 1) * DAY_MS - Math.min(change.before, change.after) <= after) return undefined;
-  let first: UnixMs | undefined;
-  for (const hour of cron.hours)
-    for (const minute of cron.minutes) {
-      const local = day * DAY_MS + hour * HOUR_MS + minute * MINUTE_MS;
-      for (const at of timesOf(local, { change, everyHour: cron.hours.size === 24 }))
-        if (at > after && (first === undefined || at < first)) first = at;
-    }
-  return first;
 }
 
 /** A change of the zone's offset at the time `at`. */
@@ -97,10 +63,9 @@ interface Change {
   readonly after: number;
 }
 
-/** Finds the offset change around a local day. Assumes that a zone never changes twice in two days. */
-function changeAround(localDay: number, offset: ZoneOffset): Change {
-  let from = localDay - AHEAD_MAX_MS;
-  let to = localDay + DAY_MS + BEHIND_MAX_MS;
+/** Assumes that a zone never changes twice in two days. Without a change, both offsets are equal. */
+function changeBetween(range: Readonly<Record<"from" | "to", UnixMs>>, offset: ZoneOffset): Change {
+  let { from, to } = range;
   const before = offset(from);
   const after = offset(to);
   if (before === after) return { at: from, before, after };
@@ -112,12 +77,16 @@ function changeAround(localDay: number, offset: ZoneOffset): Change {
   return { at: to, before, after };
 }
 
-/** The instants at which a local time triggers a run, in order. */
-function timesOf(local: number, options: { readonly change: Change; readonly everyHour: boolean }): readonly UnixMs[] {
-  const { change, everyHour } = options;
-  const times = [local - change.before].filter((at) => at < change.at);
-  const later = local - change.after;
-  if (later >= change.at) times.push(later);
-  if (everyHour) return times;
-  return times.length === 0 ? [change.at] : times.slice(0, 1);
+/** The next run in a zone whose only change is `change`. */
+function nextAcross({ isEveryHour, nextAfter }: Cron, after: UnixMs, change: Change): UnixMs | undefined {
+  const [wallBefore, wallAfter] = [change.at + change.before, change.at + change.after];
+  if (after < change.at) {
+    const wall = nextAfter(after + change.before) ?? Infinity;
+    if (wall < wallBefore) return wall - change.before;
+    const isSkipped = wall < wallAfter;
+    if (isSkipped && !isEveryHour) return change.at;
+  }
+  const resumesAt = isEveryHour ? wallAfter : Math.max(wallBefore, wallAfter);
+  const wall = nextAfter(Math.max(after + change.after, resumesAt - 1));
+  return wall === undefined ? undefined : wall - change.after;
 }

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../../support/fast-check.ts";
-import { type Cron, parseCron } from "../../../../proto/parse/cron.ts";
+import { parseCron } from "../../../../proto/parse/cron.ts";
 import { nextRun, zoneOffset } from "../../../../proto/model/service/cron-next.ts";
 
 const MINUTE = 60_000;
@@ -43,6 +43,8 @@ test("fields, steps, lists, names and keywords have their cron meaning", () => {
     ["@weekly", ["2026-11-29T00:00", "2026-12-06T00:00", "2026-12-13T00:00"]],
     ["@monthly", ["2026-12-01T00:00", "2027-01-01T00:00", "2027-02-01T00:00"]],
     ["@Yearly", ["2027-01-01T00:00", "2028-01-01T00:00", "2029-01-01T00:00"]],
+    ["*/90 * * * *", ["2026-11-23T10:00", "2026-11-23T11:00", "2026-11-23T12:00"]],
+    ["0 0 * * sun-sun", ["2026-11-24T00:00", "2026-11-25T00:00", "2026-11-26T00:00"]],
     ["0 0 30 2 *", []],
   ];
   for (const [expression, expected] of cases) assert.deepEqual(runs(expression, from), expected, expression);
@@ -63,6 +65,8 @@ test("rejects an invalid schedule and names the field", () => {
     ["*-5 * * * *", /"\*-5" is not a valid minute/],
     ["1,,2 * * * *", /"" is not a valid minute/],
     ["-1 * * * *", /"-1" is not a valid minute/],
+    ["0 0 L * *", /"l" is not a valid day of month/],
+    ["0 0 * * 5#2", /"5#2" is not a valid day of week/],
     ["@reboot", /valid macros are @yearly, .*@hourly/],
     ["*".repeat(300), /longer than 256 characters/],
   ];
@@ -127,26 +131,36 @@ const time = fc
   )
   .map(([date, minutes]) => Date.parse(date) + minutes * MINUTE);
 
-function matches(cron: Cron, local: number): boolean {
+/** Interprets the forms that `field` generates, independently of the parser. */
+function matches(expression: string, local: number): boolean {
   const date = new Date(local);
-  const inMonth = cron.days.has(date.getUTCDate());
-  const inWeek = cron.weekdays.has(date.getUTCDay());
+  const fields = expression.split(" ");
+  const has = (at: number, value: number, min = 0): boolean =>
+    (fields[at] ?? "").split(",").some((item) => {
+      const [range = "", step = "1"] = item.split("/");
+      const [from = 0, to = from] = range === "*" ? [min, Infinity] : range.split("-").map(Number);
+      return value >= from && value <= to && (value - from) % Number(step) === 0;
+    });
+  const inMonth = has(2, date.getUTCDate(), 1);
+  const inWeek = has(4, date.getUTCDay()) || (date.getUTCDay() === 0 && has(4, 7));
+  const eitherDay = !fields[2]?.startsWith("*") && !fields[4]?.startsWith("*");
   return (
-    cron.minutes.has(date.getUTCMinutes()) &&
-    cron.hours.has(date.getUTCHours()) &&
-    cron.months.has(date.getUTCMonth() + 1) &&
-    (cron.eitherDay ? inMonth || inWeek : inMonth && inWeek)
+    has(0, date.getUTCMinutes()) &&
+    has(1, date.getUTCHours()) &&
+    has(3, date.getUTCMonth() + 1, 1) &&
+    (eitherDay ? inMonth || inWeek : inMonth && inWeek)
   );
 }
 
 test("a schedule for every hour fires at exactly the matching minutes", async () => {
   await fc.assert(
     fc.property(field(0, 59), days, fc.constantFrom(...ZONES), time, (minute, date, zone, after) => {
-      const cron = parseCron(`${minute} * ${date.join(" ")}`);
+      const expression = `${minute} * ${date.join(" ")}`;
+      const cron = parseCron(expression);
       const offset = zoneOffset(zone);
       let expected: number | undefined;
       for (let at = (Math.floor(after / MINUTE) + 1) * MINUTE; at <= after + 2 * DAY; at += MINUTE)
-        if (matches(cron, at + offset(at))) {
+        if (matches(expression, at + offset(at))) {
           expected = at;
           break;
         }
@@ -162,7 +176,8 @@ test("a schedule with specific hours fires once per wall clock time, and on time
   await fc.assert(
     fc.property(field(0, 59), fc.integer({ min: 0, max: 23 }), days, fc.constantFrom(...ZONES), time, (...given) => {
       const [minute, hour, date, zone, from] = given;
-      const cron = parseCron(`${minute} ${hour} ${date.join(" ")}`);
+      const expression = `${minute} ${hour} ${date.join(" ")}`;
+      const cron = parseCron(expression);
       const offset = zoneOffset(zone);
       const walls = new Set<number>();
       let after = from;
@@ -174,7 +189,7 @@ test("a schedule with specific hours fires once per wall clock time, and on time
         assert.ok(!walls.has(wall), "no time on the wall comes twice");
         walls.add(wall);
         const hasJumped = offset(next) > offset(next - MINUTE);
-        assert.ok(matches(cron, wall) || hasJumped, `${new Date(next).toISOString()} matches ${minute} ${hour}`);
+        assert.ok(matches(expression, wall) || hasJumped, `${new Date(next).toISOString()} matches ${minute} ${hour}`);
         after = next;
       }
     }),
