@@ -4,15 +4,16 @@ import { preconditionError } from "../../proto/base/errors.ts";
 import { tagOfImage } from "../../proto/model/image/reference.ts";
 import { type TargetPlatform, runsOn } from "../image/platform.ts";
 import type { LayerLease, LeasedImage } from "../image/store/build-store.ts";
+import type { BoundedMap } from "../../proto/base/bounded-map.ts";
 
 export class Preview {
   /** The directories that replace cache mounts, by key. */
   readonly mounts: Map<string, Promise<string>> = new Map();
-  readonly #images: Map<string, readonly LeasedImage[]>;
+  readonly #images: BoundedMap<string, readonly LeasedImage[]>;
   readonly #planKey: string;
 
   /** `images` is shared by all builds, because one service's image may be the base of another's in the same plan. */
-  constructor(images: Map<string, readonly LeasedImage[]>, planKey: string) {
+  constructor(images: BoundedMap<string, readonly LeasedImage[]>, planKey: string) {
     this.#images = images;
     this.#planKey = planKey;
   }

@@ -34,7 +34,7 @@ export class Losses {
   }
 
   get unsent(): readonly LossPeriod[] {
-    return [...this.#spells.values()].filter(({ isSent }) => !isSent);
+    return [...this.#spells.values()].filter(({ isSent }) => !isSent).toReversed();
   }
 
   add(name: string, loss: Loss): void {

@@ -1,24 +1,24 @@
 // A map with a size limit, for caches.
 
-/** Evicts the entry that was set longest ago. Setting a key moves it to the end, so do not set while iterating. */
-export class BoundedMap<K, V> extends Map<K, V> {
-  readonly #sizeMax: number;
-  readonly #onEvict: ((value: V) => void) | undefined;
+import { LRUCache } from "lru-cache";
 
+type Storable = string | number | boolean | object;
+
+/** Evicts the entry that was set longest ago, and iterates from the newest. Do not change it while iterating. */
+export class BoundedMap<K extends Storable, V extends Storable> extends LRUCache<K, V> {
   constructor(sizeMax: number, onEvict?: (value: V) => void) {
-    super();
-    this.#sizeMax = sizeMax;
-    this.#onEvict = onEvict;
+    super({
+      // Unlike `max`, this allocates nothing in advance.
+      maxSize: sizeMax,
+      sizeCalculation: () => 1,
+      dispose: (value, _key, reason) => {
+        if (reason === "evict") onEvict?.(value);
+      },
+    });
   }
 
-  override set(key: K, value: V): this {
-    this.delete(key);
-    super.set(key, value);
-    const [oldest] = this.size > this.#sizeMax ? this : [];
-    if (oldest !== undefined) {
-      this.delete(oldest[0]);
-      this.#onEvict?.(oldest[1]);
-    }
-    return this;
+  /** Reading does not keep an entry. */
+  override get(key: K): V | undefined {
+    return this.peek(key);
   }
 }

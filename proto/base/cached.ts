@@ -2,7 +2,7 @@
 
 interface Cache<Key, Value> {
   get(key: Key): Value | undefined;
-  set(key: Key, value: Value): unknown;
+  set(key: Key, value: NoInfer<Value>): unknown;
 }
 
 /** An undefined result is computed again the next time. */

@@ -1,20 +1,21 @@
 // A FIFO mutex per key. Never hold it while waiting for a user or the network.
 
+import { Mutex } from "async-mutex";
+
 export class KeyedLock {
-  readonly #tails = new Map<string, Promise<unknown>>();
+  /** Only the keys that are locked. */
+  readonly #mutexes = new Map<string, Mutex>();
 
   /** Runs `action` after all earlier actions for this key have settled. */
-  run<T>(key: string, action: () => Promise<T>): Promise<T> {
-    const before = this.#tails.get(key) ?? Promise.resolve();
-    const result = before.then(action);
-    const tail = result.then(
-      () => undefined,
-      () => undefined,
-    );
-    this.#tails.set(key, tail);
-    void tail.then(() => {
-      if (this.#tails.get(key) === tail) this.#tails.delete(key);
-    });
-    return result;
+  async run<T>(key: string, action: () => Promise<T>): Promise<T> {
+    const mutex = this.#mutexes.get(key) ?? new Mutex();
+    this.#mutexes.set(key, mutex);
+    const release = await mutex.acquire();
+    try {
+      return await action();
+    } finally {
+      release();
+      if (!mutex.isLocked()) this.#mutexes.delete(key);
+    }
   }
 }

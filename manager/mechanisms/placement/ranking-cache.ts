@@ -33,7 +33,7 @@ export class RankingCache {
 
   /** Call this when a node is added, changed or removed, or its load changes. */
   changed(nodeId: string): void {
-    for (const [key, { changed }] of this.#entries)
+    for (const [key, { changed }] of Array.from(this.#entries))
       if (changed.add(nodeId).size > CHANGED_MAX) this.#entries.delete(key);
   }
 
