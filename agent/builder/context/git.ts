@@ -5,6 +5,7 @@ import { mkdir, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import { SwarmError, exhausted, invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { LineSplitter } from "../../../proto/base/line-splitter.ts";
 import { type GitRepository, redactUrlCredentials } from "./source-url.ts";
 import { HOST_NETWORK, missingHttpException } from "./fetch-checks.ts";
 import { type GitServer, KNOWN_HOSTS_FIX, gitAuth } from "./git-auth.ts";
@@ -96,10 +97,10 @@ async function fetchRef(ref: string, options: GitOptions): Promise<string> {
 /** Guards against git bombs: a few objects that reference each other repeatedly can expand to billions of files. */
 async function checkSize(commit: string, options: GitOptions): Promise<void> {
   const { bavail, bsize } = await statfs(options.dir);
-  let [files, bytes, rest] = [0, 0, ""];
+  const splitter = new LineSplitter({ lengthMax: 200, onExcess: "drop" });
+  let [files, bytes] = [0, 0];
   for await (const piece of gitOutput(["ls-tree", "-r", "-t", "-l", commit], options)) {
-    const lines = (rest + piece).split("\n");
-    rest = (lines.pop() ?? "").slice(0, 200);
+    const lines = splitter.write(piece);
     files += lines.length;
     for (const line of lines) bytes += bsize + Number(/ (\d+)\t/.exec(line)?.[1] ?? 0);
     if (files > FILES_MAX || bytes > (bavail * bsize) / 2)

@@ -1,12 +1,12 @@
 // Splits restic's output as it arrives, because it can be larger than the daemon's memory.
 
+import { LineSplitter } from "../../../proto/base/line-splitter.ts";
+
 const LINE_CHARS_MAX = 1_048_576;
 
 export function eachLine(take: (line: string) => void, end: RegExp = /\n/): (chunk: Buffer | string) => void {
-  let rest = "";
+  const splitter = new LineSplitter({ lengthMax: LINE_CHARS_MAX, onExcess: "drop", end });
   return (chunk) => {
-    const lines = (rest + chunk.toString()).split(end);
-    rest = (lines.pop() ?? "").slice(0, LINE_CHARS_MAX);
-    for (const line of lines) take(line);
+    for (const line of splitter.write(chunk)) take(line);
   };
 }

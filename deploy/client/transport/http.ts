@@ -12,6 +12,7 @@ import { REASON_HEADER, receivedReason } from "../../../proto/rpc/reason-header.
 import type { JsonObject } from "../../docker/json/value.ts";
 import type { Responses } from "../../docker/json/responses.ts";
 import { cannotConnect, daemonError } from "../errors.ts";
+import { LineSplitter } from "../../../proto/base/line-splitter.ts";
 import type { Link } from "./remote/link.ts";
 
 /** A route as the daemon declares it, such as "GET /containers/{ref}/json". */
@@ -178,12 +179,10 @@ export class HttpTransport {
   }
 }
 
+/** A longer line is broken, and then fails to parse. */
+const JSON_LINE_LENGTH_MAX = 16 * 1_048_576;
+
 async function* jsonLines<T>(pieces: AsyncIterable<Buffer>): AsyncGenerator<T> {
-  const decoder = new TextDecoder();
-  let partial = "";
-  for await (const piece of pieces) {
-    const lines = (partial + decoder.decode(piece, { stream: true })).split("\n");
-    partial = lines.pop() ?? "";
-    for (const line of lines) yield JSON.parse(line) as T;
-  }
+  const splitter = new LineSplitter({ lengthMax: JSON_LINE_LENGTH_MAX, onExcess: "break" });
+  for await (const piece of pieces) for (const line of splitter.write(piece)) yield JSON.parse(line) as T;
 }

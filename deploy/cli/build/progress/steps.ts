@@ -1,10 +1,10 @@
 // Tracks a build's steps from the daemon's reports. Only the last lines of each step's output are retained.
 
-import { StringDecoder } from "node:string_decoder";
 import { stripVTControlCharacters } from "node:util";
 import { sanitizeText } from "../../../../proto/base/sanitize.ts";
 import { NS_PER_MS, printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { Moment, Vertex, VertexLog, VertexStatus } from "../../../../proto/gen/buildkit.ts";
+import { LineSplitter } from "../../../../proto/base/line-splitter.ts";
 
 const LINES_KEPT = 10;
 /** Output without newlines is split into lines of about this length. */
@@ -20,7 +20,7 @@ export class Step {
   readonly number: number;
   readonly statuses: Map<string, VertexStatus> = new Map();
   vertex: Vertex;
-  readonly #streams = new Map<number, { readonly decoder: StringDecoder; rest: string }>();
+  readonly #streams = new Map<number, LineSplitter>();
   #last: readonly LogLine[] = [];
   #stamp = "";
 
@@ -47,13 +47,11 @@ export class Step {
 
   /** Returns the lines that this chunk completes. */
   addLog({ stream, data, timestamp }: VertexLog): readonly LogLine[] {
-    const open = this.#streams.get(stream) ?? { decoder: new StringDecoder(), rest: "" };
+    const open = this.#streams.get(stream) ?? new LineSplitter({ lengthMax: LINE_LENGTH_MAX, onExcess: "break" });
     this.#streams.set(stream, open);
     const seconds = Math.max(0, msOf(timestamp) - msOf(this.vertex.started)) / 1_000;
     this.#stamp = seconds.toFixed(Math.max(1, 4 - String(Math.floor(seconds)).length));
-    const texts = (open.rest + open.decoder.write(data)).split("\n");
-    open.rest = (texts.at(-1) ?? "").length > LINE_LENGTH_MAX ? "" : (texts.pop() ?? "");
-    const lines = texts.map((text) => this.#line(text));
+    const lines = open.write(data).map((text) => this.#line(text));
     this.#last = [...this.#last, ...lines].slice(-LINES_KEPT);
     return lines;
   }
