@@ -1,6 +1,7 @@
 // Truncates text to a column's width.
 
+import { cutToWidth } from "../../client/describe/width.ts";
+
 export function ellipsis(text: string, width: number): string {
-  const letters = Array.from(text);
-  return letters.length > width ? `${letters.slice(0, width - 1).join("")}…` : text;
+  return cutToWidth(text, width) === text ? text : `${cutToWidth(text, width - 1)}…`;
 }

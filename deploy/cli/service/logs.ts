@@ -14,6 +14,7 @@ import { parseIntegerFlag } from "../options.ts";
 import { type JoinedLine, JoinedLines } from "../../docker/json/swarm/joined-lines.ts";
 import { SHORT_ID } from "../../client/describe/table.ts";
 import { type LogQuery, type LogsTarget, searchLogs } from "../../client/queries/log-search.ts";
+import { displayWidth, padToWidth } from "../../client/describe/width.ts";
 
 export interface LogsFlags {
   readonly follow?: boolean;
@@ -150,8 +151,8 @@ async function labeller(
     const name = found === undefined || found === taskId ? id : found;
     const task = flags.taskIds && name !== id ? `${name}.${id}` : name;
     const label = `${task}@${flags.resolve ? (hostnames.get(nodeId) ?? nodeId) : nodeId}`;
-    width = Math.max(width, label.length);
-    return `${label.padEnd(width)}    | `;
+    width = Math.max(width, displayWidth(label));
+    return `${padToWidth(label, width)}    | `;
   };
 }
 

@@ -26,6 +26,7 @@ import { portConflictWarning } from "../../client/operations/service/port-confli
 import { type Context, warn } from "../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { SHORT_ID } from "../../client/describe/table.ts";
+import { ellipsis } from "../format/ellipsis.ts";
 
 export interface TaskListOptions extends ListOptions {
   /** False with --no-trunc. */
@@ -151,7 +152,6 @@ function taskRow(
   },
 ): Row {
   const { error, name } = view;
-  const long = view.truncate && error.length > ERROR_LENGTH_MAX;
   return {
     ID: view.truncate ? task.id.slice(0, SHORT_ID) : task.id,
     Name: view.isHistory ? ` \\_ ${name}` : name,
@@ -159,7 +159,7 @@ function taskRow(
     Node: view.node,
     DesiredState: capitalize(taskStateName(task.desiredState)),
     CurrentState: currentState(task, view.now),
-    Error: error === "" ? "" : `"${long ? `${error.slice(0, ERROR_LENGTH_MAX - 1)}…` : error}"`,
+    Error: error === "" ? "" : `"${view.truncate ? ellipsis(error, ERROR_LENGTH_MAX) : error}"`,
     Ports: task.status.ports.map(portText).join(","),
   };
 }

@@ -7,6 +7,7 @@ import { totalUsage } from "../../../proto/model/monitoring/stats.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import type { StatsEntry, ClusterStats } from "../../client/queries/stats.ts";
+import { displayWidth } from "../../client/describe/width.ts";
 import { NODE_COLUMNS, nodeRow, serviceColumns, serviceRow } from "./rows.ts";
 import { type Sort, SORT_VALUES } from "./sort.ts";
 import { showsTraffic } from "./traffic.ts";
@@ -57,7 +58,7 @@ function nameColumn(heading: string, width: number): Columns[number] {
 /** Drops columns from the right until the table fits. */
 function narrowed(rows: readonly Row[], columns: Columns, width: number): readonly string[] {
   const lines = formatList({ rows, columns, id: "Name" }, {}).trimEnd().split("\n");
-  const fits = columns.length === 1 || lines.every(({ length }) => length <= width);
+  const fits = columns.length === 1 || lines.every((line) => displayWidth(line) <= width);
   return fits ? lines : narrowed(rows, columns.slice(0, -1), width);
 }
 

@@ -1,6 +1,7 @@
 // Formats `inspect --pretty` output: names with values or indented groups. Empty values are omitted.
 
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
+import { padToWidth } from "./width.ts";
 
 export type Section = readonly [name: string, value: string | readonly string[] | readonly Section[]];
 
@@ -12,7 +13,7 @@ export function pretty(sections: readonly Section[], indent = ""): string {
 
 function section(name: string, value: Section[1], indent: string): string {
   if (typeof value === "string")
-    return value === "" ? "" : `${`${indent}${name}:`.padEnd(COLUMN)} ${sanitizeText(value)}\n`;
+    return value === "" ? "" : `${padToWidth(`${indent}${name}:`, COLUMN)} ${sanitizeText(value)}\n`;
   if (value.length === 0) return "";
   if (isLines(value))
     return `${indent}${name}:\n${value.map((line) => `${indent} - ${sanitizeText(line)}\n`).join("")}`;

@@ -1,6 +1,7 @@
-// Formats tables like Docker. A column is as wide as its longest cell plus three spaces, and at least ten characters.
+// Formats tables like Docker. A column is as wide as its longest cell plus three spaces, and at least ten columns.
 
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
+import { displayWidth, padToWidth } from "./width.ts";
 
 /** Tables truncate IDs to this length, as in Docker. */
 export const SHORT_ID = 12;
@@ -18,18 +19,10 @@ export function table(cells: readonly (readonly string[])[]): string {
   return lines
     .map((line) =>
       line
-        .map((cell, column) => (column === line.length - 1 ? cell : pad(cell, widths[column] ?? 0)))
+        .map((cell, column) => (column === line.length - 1 ? cell : padToWidth(cell, widths[column] ?? 0)))
         .join("")
         .trimEnd(),
     )
     .map((line) => `${line}\n`)
     .join("");
-}
-
-function pad(cell: string, width: number): string {
-  return cell + " ".repeat(Math.max(0, width - displayWidth(cell)));
-}
-
-function displayWidth(cell: string): number {
-  return Array.from(cell).length;
 }

@@ -2,6 +2,7 @@
 
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import { ellipsis } from "../../format/ellipsis.ts";
+import { padToWidth } from "../../../client/describe/width.ts";
 import { type Step, statusText, timeTaken } from "./steps.ts";
 
 const LOG_ROWS = 6;
@@ -57,6 +58,6 @@ function fitted(rows: readonly Row[], room: number): readonly Row[] {
 function drawn({ text, time, style }: Row, { columns, hasColours }: View): string {
   const room = Math.max(1, columns - time.length - 2);
   const cut = ellipsis(` => ${sanitizeLine(text.slice(0, 4 * columns))}`, room);
-  const line = time === "" ? cut : `${cut.padEnd(room)} ${time}`;
+  const line = time === "" ? cut : `${padToWidth(cut, room)} ${time}`;
   return hasColours ? `\x1b[${STYLES[style]}m${line}\x1b[0m` : line;
 }
