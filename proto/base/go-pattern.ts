@@ -1,73 +1,56 @@
-// Regular expressions that clients write in Go's syntax. Go matches in linear time, but JavaScript backtracks and can take years
-// to fail, so matching has a time limit.
+// Regular expressions that clients write in Go's syntax, matched by re2js. Matching blocks the daemon for a time
+// proportional to the compiled pattern's size times the text's length, so both are limited.
 
-import { runInNewContext } from "node:vm";
-import { hasErrno } from "./errors.ts";
+import type { RE2JS } from "re2js";
+import { loadRe2 } from "./on-demand.cjs";
 
-const MATCH_MS_MAX = 1_000;
+const INSTRUCTIONS_MAX = 100_000;
+/** Instructions times characters. The worst case takes about a second. */
+const STEPS_MAX = 15_000_000;
+/** Go rejects a larger count, also as the product of nested counts. */
+const REPEATS_MAX = 1_000;
+const SPECIAL = /[\\.+*?()|[\]{}^$]/;
 
-const CLASSES: Readonly<Record<string, string>> = {
-  alnum: "0-9A-Za-z",
-  alpha: "A-Za-z",
-  ascii: "\\x00-\\x7f",
-  blank: " \\t",
-  cntrl: "\\x00-\\x1f\\x7f",
-  digit: "0-9",
-  graph: "!-~",
-  lower: "a-z",
-  print: " -~",
-  punct: "!-/:-@\\[-`{-~",
-  space: " \\t-\\r",
-  upper: "A-Z",
-  word: "\\w",
-  xdigit: "0-9A-Fa-f",
-};
-const SPELLINGS: Readonly<Record<string, string>> = { "\\A": "^", "\\z": "$", "(?P<": "(?<" };
-/** Go syntax that is not translated, and that JavaScript would accept with another meaning. */
-const UNSUPPORTED = /^(?:\\[pPQCa]|\\x\{|\[:.*)$/;
-
-/** The texts that equal or match one of the patterns; undefined if that takes too long. An invalid pattern only matches itself. */
+/** The texts that equal or match one of the patterns; undefined if that is too much work. An invalid pattern only matches itself. */
 export function matchingTexts(
   texts: readonly string[],
   patterns: readonly string[],
-  timeoutMs: number = MATCH_MS_MAX,
+  stepsMax: number = STEPS_MAX,
 ): ReadonlySet<string> | undefined {
-  const forms = patterns.flatMap((pattern) => compile(pattern) ?? []);
-  const select = (): ReadonlySet<string> =>
-    new Set(texts.filter((text) => patterns.includes(text) || forms.some((form) => form.test(text))));
-  if (!patterns.some(canBacktrack)) return select();
-  try {
-    return runInNewContext("select()", { select }, { timeout: timeoutMs }) as ReadonlySet<string>;
-  } catch (error) {
-    if (!hasErrno(error, "ERR_SCRIPT_EXECUTION_TIMEOUT")) throw error;
-    return undefined;
-  }
+  // Most patterns are plain names, which need no library.
+  const plain = patterns.filter((pattern) => !SPECIAL.test(pattern));
+  const others = patterns.filter((pattern) => SPECIAL.test(pattern));
+  if (sum(others.map(instructionsAtMost)) > INSTRUCTIONS_MAX) return undefined;
+  const compiled = others.flatMap((pattern) => compile(pattern) ?? []);
+  const steps = sum(compiled.map((each) => each.programSize())) * sum(texts.map(({ length }) => length));
+  if (steps > stepsMax) return undefined;
+  const matches = (text: string): boolean =>
+    others.includes(text) || plain.some((part) => text.includes(part)) || compiled.some((each) => each.test(text));
+  return new Set(texts.filter(matches));
 }
 
-/** False if the pattern has no repetition and no group, so that it always matches quickly. */
-export function canBacktrack(pattern: string): boolean {
-  return /[*+?{(]/.test(pattern);
-}
-
+/** Compiles the pattern, so first check with `matchingTexts` that it is not too large. */
 export function isValidPattern(pattern: string): boolean {
   return compile(pattern) !== undefined;
 }
 
-function compile(pattern: string): RegExp | undefined {
-  const ignoresCase = pattern.startsWith("(?i)");
-  const tokens: string[] = [];
-  const source = pattern
-    .slice(ignoresCase ? "(?i)".length : 0)
-    .replace(/\\x\{|\\.|\(\?P<|\[:(\^?[a-z]+):\]/g, (text, name?: string) => {
-      if (name !== undefined && Object.hasOwn(CLASSES, name)) return CLASSES[name] ?? text;
-      tokens.push(text);
-      return SPELLINGS[text] ?? text;
-    });
-  if (tokens.some((token) => UNSUPPORTED.test(token))) return undefined;
+/** Estimates the size without compiling, which unrolls each counted repetition such as {1000}. */
+function instructionsAtMost(pattern: string): number {
+  const counts = Array.from(pattern.matchAll(/\{(?:\d+,)?(\d+),?\}/g), ([, count]) => Math.max(1, Number(count)));
+  const repeats = counts.reduce((product, count) => product * count, 1);
+  return pattern.length * Math.min(repeats, REPEATS_MAX);
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, each) => total + each, 0);
+}
+
+function compile(pattern: string): RE2JS | undefined {
+  const re2 = loadRe2();
   try {
-    return new RegExp(source, ignoresCase ? "i" : "");
+    return re2.RE2JS.compile(pattern);
   } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
+    if (!(error instanceof re2.RE2JSException)) throw error;
     return undefined;
   }
 }

@@ -69,7 +69,11 @@ export function byPattern<T>(objects: readonly T[], textsOf: (object: T) => read
     together: (values, key) => {
       if (values.length === 0) return () => true;
       const matching = matchingTexts(objects.flatMap(textsOf), values);
-      if (matching === undefined) throw invalidFilter(`${key}=${values.join(" ")}`, "matching timed out");
+      if (matching === undefined)
+        throw invalidFilter(
+          `${key}=${values.join(" ")}`,
+          "the pattern is too complex: shorten it, or use smaller counts in {}",
+        );
       return (object) => textsOf(object).some((text) => matching.has(text));
     },
   };

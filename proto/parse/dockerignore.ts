@@ -1,14 +1,15 @@
 // Parses .dockerignore files and matches build context paths. Used by both the daemon and the CLI.
 
 import { isSwarmError, invalid } from "../base/errors.ts";
-import { decodeTextFile } from "../base/text-file.ts";
+import { decodeWithFlaws, splitLines } from "../base/text-file.ts";
 import { IGNORE_FILE } from "../base/size-limits.ts";
-import { parseGlob } from "./path-pattern.ts";
-import { type PatternToken, matchEnds } from "./wildcards.ts";
+import { ANY_TEXT, type PatternToken, compilePieces, hasWildcards, parseGlob } from "./path-pattern.ts";
 
 const PATTERNS_MAX = 10_000;
 /** Each wildcard costs a pass over every path. */
 const WILDCARDS_MAX = 10_000;
+/** A pattern with wildcards is compiled to one instruction per character. */
+const COMPILED_LENGTH_MAX = 200_000;
 
 /** Paths are relative to the context, with no leading or trailing slash. */
 export interface IgnoreMatcher {
@@ -30,7 +31,8 @@ interface Rule {
 /** Returns normalized patterns, with "!" before exceptions. Throws InvalidArgument with the line number. */
 export function readIgnoreFile(bytes: Uint8Array, name = ".dockerignore"): string[] {
   if (bytes.length > IGNORE_FILE.max) throw invalid(`${name} is larger than 1 MiB: use wildcards to shorten it`);
-  const { lines, flawOf } = decodeTextFile(bytes);
+  const { flawOf, text: content } = decodeWithFlaws(bytes);
+  const lines = splitLines(content);
   const isPattern = (line: string): boolean => !line.startsWith("#") && line.trim() !== "";
   checkPatternCount(lines.filter(isPattern));
   return lines.flatMap((line, index) => {
@@ -52,7 +54,11 @@ export function compileIgnore(patterns: readonly string[]): IgnoreMatcher {
   const rules = patterns.map(ruleOf);
   if (rules.flatMap(({ pieces }) => pieces).filter(({ kind }) => kind !== "text").length > WILDCARDS_MAX)
     throw invalid(`the exclude patterns have more than ${WILDCARDS_MAX} wildcards: use fewer`);
-  const deciding = (path: string): number => rules.findLastIndex((rule) => matches(rule, path));
+  const compiled = patterns.filter(hasWildcards);
+  if (compiled.reduce((sum, { length }) => sum + length, 0) > COMPILED_LENGTH_MAX)
+    throw invalid(`the exclude patterns with wildcards have more than ${COMPILED_LENGTH_MAX} characters: shorten them`);
+  const matchers = rules.map(matcherOf);
+  const deciding = (path: string): number => matchers.findLastIndex((matches) => matches(path));
   return {
     ignores: (path) => rules[deciding(path)]?.isException === false,
     skipsDir: (path) => {
@@ -76,13 +82,15 @@ function ruleOf(text: string): Rule {
   const pattern = cleaned(isException ? text.slice(1) : text);
   const pieces = [...parseGlob(pattern)];
   // Docker matches "**.log" against every path with that suffix.
-  if (/^\*\*[^/*?[\\][^*?[\\]*$/.test(pattern)) pieces[0] = { kind: "any" };
+  if (/^\*\*[^/*?[\\][^*?[\\]*$/.test(pattern)) pieces[0] = ANY_TEXT;
   const needs = pieces.findLast((piece) => piece.kind === "text")?.text ?? "";
   return { isException, pieces, needs, depth: /\*\*|\[/.test(pattern) ? Infinity : pattern.split("/").length };
 }
 
-function matches({ pieces, needs }: Rule, path: string): boolean {
-  return path.includes(needs) && matchEnds(pieces, path).some((end) => end === path.length || path[end] === "/");
+/** Compiles the rule only once a path gets past `needs`, which most rules never see. */
+function matcherOf({ needs, pieces }: Rule): (path: string) => boolean {
+  let matches: ((path: string) => boolean) | undefined;
+  return (path) => path.includes(needs) && (matches ??= compilePieces(pieces, { matchesBelow: true }))(path);
 }
 
 function mayMatchBelow({ pieces: [first], depth }: Rule, directory: string): boolean {

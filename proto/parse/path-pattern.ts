@@ -1,11 +1,16 @@
 // Path globs for .dockerignore and COPY: `*`, `?`, `[a-z]`, `[^a]`, backslash escapes, and `**` for any number of
-// directories.
+// directories. They become regular expressions for re2js, which matches in linear time whatever a deployer writes.
 
 import { type SwarmError, invalid } from "../base/errors.ts";
-import { type PatternToken, matchEnds } from "./wildcards.ts";
+import { loadRe2 } from "../base/on-demand.cjs";
+
+export type PatternToken =
+  | { readonly kind: "text"; readonly text: string }
+  | { readonly kind: "wildcard"; readonly source: string };
+
+export const ANY_TEXT: PatternToken = wildcard(".*");
 
 const PATTERN_LENGTH_MAX = 4096;
-const SLASH = 0x2f;
 const PIECE = /\*\*\/?|[*?]|\[(?:\\.|[^\\\]])*\]|\\.|[^*?[\\]+|./gsu;
 const RANGE = /(\\.|[^\\-])(?:-(\\.|[^\\-]))?|./gsu;
 
@@ -15,8 +20,23 @@ export function hasWildcards(text: string): boolean {
 
 /** Returns a matcher for complete paths. Throws InvalidArgument. */
 export function compileGlob(pattern: string): (path: string) => boolean {
-  const pieces = parseGlob(pattern);
-  return (path) => matchEnds(pieces, path).at(-1) === path.length;
+  return compilePieces(parseGlob(pattern), { matchesBelow: false });
+}
+
+/** With `matchesBelow`, a path also matches if one of its parent directories does. */
+export function compilePieces(
+  pieces: readonly PatternToken[],
+  { matchesBelow }: { readonly matchesBelow: boolean },
+): (path: string) => boolean {
+  if (pieces.every((piece) => piece.kind === "text")) {
+    const text = pieces.map((piece) => piece.text).join("");
+    return (path) => path === text || (matchesBelow && path.startsWith(`${text}/`));
+  }
+  const { RE2JS } = loadRe2();
+  const source = pieces.map((piece) => (piece.kind === "text" ? RE2JS.quote(piece.text) : piece.source)).join("");
+  const expression = RE2JS.compile(matchesBelow ? `${source}(?:/.*)?` : source, RE2JS.DOTALL);
+  // `testExact` would cache up to 8 MiB of automaton states for each of thousands of patterns.
+  return (path) => expression.matcher(path).matches();
 }
 
 /** Throws InvalidArgument. */
@@ -24,9 +44,9 @@ export function parseGlob(pattern: string): readonly PatternToken[] {
   if (pattern.length > PATTERN_LENGTH_MAX)
     throw malformed(pattern, `it is longer than ${PATTERN_LENGTH_MAX} characters`);
   return Array.from(pattern.matchAll(PIECE), ({ 0: word, index }): PatternToken => {
-    if (word.startsWith("**")) return { kind: index + word.length === pattern.length ? "any" : "folders" };
-    if (word === "*") return { kind: "name" };
-    if (word === "?") return { kind: "one", takes: (point) => point !== SLASH };
+    if (word.startsWith("**")) return index + word.length === pattern.length ? ANY_TEXT : wildcard("(?:.*/)?");
+    if (word === "*") return wildcard("[^/]*");
+    if (word === "?") return wildcard("[^/]");
     if (word === "[") throw malformed(pattern, String.raw`a "[" is not closed; write \[ for the character itself`);
     if (word === "\\") throw malformed(pattern, "it ends with a backslash; use / to separate directories");
     if (!word.startsWith("[")) return { kind: "text", text: unescaped(word) };
@@ -44,7 +64,16 @@ function oneOf(inside: string): PatternToken | undefined {
     ranges.push([unescaped(low).codePointAt(0) ?? 0, unescaped(high ?? low).codePointAt(0) ?? 0]);
   }
   if (ranges.length === 0) return undefined;
-  return { kind: "one", takes: (point) => ranges.some(([low, high]) => low <= point && point <= high) !== isNegated };
+  // A descending range matches nothing in a glob, but is an error in a regular expression.
+  const members = ranges
+    .filter(([low, high]) => low <= high)
+    .map((range) => range.map((point) => `\\x{${point.toString(16)}}`).join("-"));
+  if (members.length === 0) return wildcard(isNegated ? "." : String.raw`[^\s\S]`);
+  return wildcard(`[${isNegated ? "^" : ""}${members.join("")}]`);
+}
+
+function wildcard(source: string): PatternToken {
+  return { kind: "wildcard", source };
 }
 
 function unescaped(word: string): string {

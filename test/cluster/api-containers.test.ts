@@ -183,8 +183,8 @@ test("lists are filtered and reflect each change, and prune keeps running and na
   await create(long, "true", { Image: "tsswarm/demo:2" });
   for (const target of ["web/start", "web/pause", "job/start", "job/wait"]) await api.ok(`POST /containers/${target}`);
   assert.match(
-    await api.refusal(`GET /containers/json?${filtersQuery({ name: ["^(a+)+b"] })}`),
-    /^400 .*matching timed out/,
+    await api.refusal(`GET /containers/json?${filtersQuery({ name: ["a{1000}".repeat(100)] })}`),
+    /^400 .*too complex/,
   );
   assert.match(
     await api.refusal(`GET /containers/json?${filtersQuery({ size: ["1"] })}`),

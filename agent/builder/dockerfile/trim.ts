@@ -1,7 +1,7 @@
 // Matches the patterns of ${NAME#pattern}, ${NAME%pattern} and ${NAME/pattern/text}. Supports `*` and `?`, but not
 // brackets.
 
-import { type PatternToken, matchEnds, widthAt } from "../../../proto/parse/wildcards.ts";
+import { loadRe2 } from "../../../proto/base/on-demand.cjs";
 
 interface Match {
   readonly value: string;
@@ -10,39 +10,35 @@ interface Match {
 
 /** `sign` is #, ##, % or %%. */
 export function trimmed({ value, pattern }: Match, sign: string): string {
-  const pieces = piecesOf(pattern);
-  const isAtEnd = sign.startsWith("%");
-  const ends = isAtEnd
-    ? matchEnds(pieces.toReversed(), Array.from(value).toReversed().join(""))
-    : matchEnds(pieces, value);
-  const length = ends.at(sign.length === 1 ? 0 : -1) ?? 0;
-  return isAtEnd ? value.slice(0, value.length - length) : value.slice(length);
+  const isLongest = sign.length === 2;
+  // The group holds what remains. Before a suffix, the longer it is, the shorter the suffix.
+  const source = sign.startsWith("%")
+    ? `^(${isLongest ? ".*?" : ".*"})${sourceOf(pattern, ".*")}$`
+    : `^${sourceOf(pattern, isLongest ? ".*" : ".*?")}(.*)$`;
+  const matcher = loadRe2().RE2JS.compile(`(?s)${source}`).matcher(value);
+  return matcher.find() ? (matcher.group(1) ?? "") : value;
 }
 
 /** Returns the text before, between and after the first match or all matches. Matches are greedy. */
 export function aroundMatches({ value, pattern }: Match, isAll: boolean): readonly string[] {
-  const pieces = piecesOf(pattern);
-  const star = pieces.findIndex(({ kind }) => kind === "any");
-  const head = star < 0 ? pieces : pieces.slice(0, star);
+  const matcher = loadRe2()
+    .RE2JS.compile(`(?s)${sourceOf(pattern, ".*")}`)
+    .matcher(value);
   const parts: string[] = [];
   let kept = 0;
-  for (let at = 0; at <= value.length; at = Math.max(kept, at + widthAt(value, at))) {
-    if (matchEnds(head, value, at).length === 0) continue;
-    const end = matchEnds(pieces, value, at).at(-1);
-    if (end !== undefined) {
-      parts.push(value.slice(kept, at));
-      kept = end;
-    }
-    // A star has already covered everything that a later start could match.
-    if (!isAll || star >= 0) break;
+  while ((isAll || parts.length === 0) && matcher.find()) {
+    // As in Go, an empty match directly after another match does not count.
+    if (parts.length > 0 && matcher.end() === kept) continue;
+    parts.push(value.slice(kept, matcher.start()));
+    kept = matcher.end();
   }
   return [...parts, value.slice(kept)];
 }
 
-/** Returns one piece per character, so that the pattern can be reversed. */
-function piecesOf(pattern: string): readonly PatternToken[] {
-  return Array.from(pattern.matchAll(/\\?(.)/gsu), ([word, text = ""]): PatternToken => {
-    if (word === "*") return { kind: "any" };
-    return word === "?" ? { kind: "one", takes: () => true } : { kind: "text", text };
+/** The pattern as a regular expression, with `star` for each star. */
+function sourceOf(pattern: string, star: string): string {
+  return pattern.replaceAll(/\\?(.)/gsu, (word, text: string) => {
+    if (word === "*") return star;
+    return word === "?" ? "." : loadRe2().RE2JS.quote(text);
   });
 }

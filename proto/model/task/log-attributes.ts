@@ -12,10 +12,8 @@ export const ATTRIBUTE_OPTIONS: readonly string[] = ["tag", "labels", "labels-re
 const TAG_LENGTH_MAX = 1_024;
 const TAG_STEPS_MAX = 10_000;
 /** Matching blocks the daemon at every start of a container. */
-const MATCH_MS_MAX = 100;
-const TIMED_OUT = "matching timed out; avoid nested repetition such as (a+)*";
-/** Common keys, long enough to expose most patterns that backtrack exponentially. */
-const SAMPLE_KEYS = ["org.opencontainers.image.documentation", "OTEL_EXPORTER_OTLP_TRACES_CLIENT_CERTIFICATE"];
+const MATCH_STEPS_MAX = 1_500_000;
+const TOO_COMPLEX = "the pattern is too complex: shorten it, or use smaller counts in {}";
 
 export interface LoggedContainer {
   readonly id: string;
@@ -58,8 +56,8 @@ export function logAttributes(
     if (names === "" && pattern === "") return [];
     const all = entries();
     const keys = all.map(([key]) => key);
-    const matching = matchingTexts(keys, pattern === "" ? [] : [pattern], MATCH_MS_MAX);
-    if (matching === undefined) warn?.(`log option ${option}-regex is ignored: ${TIMED_OUT}`);
+    const matching = matchingTexts(keys, pattern === "" ? [] : [pattern], MATCH_STEPS_MAX);
+    if (matching === undefined) warn?.(`log option ${option}-regex is ignored: ${TOO_COMPLEX}`);
     return all.filter(([key]) => names.split(",").includes(key) || matching?.has(key) === true);
   };
   return Object.fromEntries([
@@ -114,6 +112,6 @@ function renderTag(tag: string, container: LoggedContainer): string {
 }
 
 function checkPattern(pattern: string): void {
+  if (matchingTexts([], [pattern]) === undefined) throw invalid(TOO_COMPLEX);
   if (!isValidPattern(pattern)) throw invalid("invalid or unsupported regular expression");
-  if (matchingTexts(SAMPLE_KEYS, [pattern], MATCH_MS_MAX) === undefined) throw invalid(TIMED_OUT);
 }

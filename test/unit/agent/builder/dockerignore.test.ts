@@ -22,6 +22,7 @@ test("skips an ignored directory unless an exception may match inside it", () =>
 test("a pattern with many stars matches quickly", () => {
   assert.equal(compileIgnore([`${"*a".repeat(100)}[b]`]).ignores("a".repeat(250)), false);
   assert.throws(() => compileIgnore(Array<string>(3).fill("*?".repeat(2_000))), /more than 10000 wildcards/);
+  assert.throws(() => compileIgnore(Array<string>(60).fill(`${"a".repeat(4_000)}*`)), /more than 200000 characters/);
 });
 
 test("random patterns match like regular expressions, and no skipped directory has an included file", () => {

@@ -93,11 +93,13 @@ test("rejects invalid filters, even with nothing to select from", () => {
     assert.throws(() => select(filtersOf(given), []), { code: "InvalidArgument", message });
 });
 
-test("rejects a pattern with catastrophic backtracking", () => {
+test("nested repetition matches in linear time, and a pattern that unrolls too far is rejected", () => {
   const items = [{ name: "a".repeat(60), labels: {}, atMs: 0 }];
-  assert.throws(() => select(filtersOf({ name: ["^(a+)+b"] }), items), {
+  assert.equal(select(filtersOf({ name: ["^(a+)+b"] }), items), "");
+  assert.equal(select(filtersOf({ name: ["^(a+)+$"] }), items), "a".repeat(60));
+  assert.throws(() => select(filtersOf({ name: ["a{1000}".repeat(100)] }), items), {
     code: "InvalidArgument",
-    message: /matching timed out/,
+    message: /too complex/,
   });
 });
 

@@ -10,21 +10,44 @@ function warningOf(options: Record<string, string>): string {
 }
 
 test("a pattern has Go's meaning, or gets a warning", () => {
-  for (const pattern of ["^[[:upper:]]+$", "\\AFOO\\z", "(?i)^foo", "^[^[:punct:][:space:]]{3}$"]) {
+  for (const pattern of [
+    "^\\pL+$",
+    "\\QFOO\\E",
+    "^[^[:^upper:]]",
+    "\\x{46}",
+    "^[[:upper:]]+$",
+    "\\AFOO\\z",
+    "(?i)^foo",
+    "^[^[:punct:][:space:]]{3}$",
+  ]) {
     const options = { "env-regex": pattern };
     assert.deepEqual(logAttributes(options, { labels: {}, env: ["FOO=1", "a_b=2"] }), { FOO: "1" }, pattern);
     assert.equal(warningOf(options), "");
   }
-  for (const pattern of ["\\pL", "\\Qa.b\\E", "[[:^upper:]]", "\\x{41}"])
+  for (const pattern of ["(?=a)", "(a)\\1", "a{1001}", "[[:none:]]"])
     assert.match(warningOf({ "env-regex": pattern }), /env-regex is ignored: invalid or unsupported/);
 });
 
-test("a pattern that backtracks without end is ignored, with a warning", () => {
-  const options = { "labels-regex": "^([a-z.]+)*_log$", labels: "team" };
-  const labels = { "org.opencontainers.image.documentation": "a", team: "b" };
+test("nested repetition is matched, and a pattern that is too much work is ignored with a warning", () => {
+  const labels = { "org.opencontainers.image.documentation": "a", team: "b", app_log: "c" };
+  const nested = { "labels-regex": "^([a-z.]+)*_log$", labels: "team" };
+  assert.deepEqual(logAttributes(nested, { labels, env: [] }), { team: "b", app_log: "c" });
+  assert.equal(warningOf(nested), "");
+
+  const options = { "labels-regex": "a{1000}".repeat(20), labels: "team" };
   const warnings: string[] = [];
   const attributes = logAttributes(options, { labels, env: [] }, (warning) => warnings.push(warning));
   assert.deepEqual(attributes, { team: "b" });
-  assert.match(warnings.join(), /^log option labels-regex is ignored: matching timed out/);
-  assert.match(warningOf(options), /^log option labels-regex is ignored: matching timed out/);
+  assert.match(warnings.join(), /^log option labels-regex is ignored: the pattern is too complex/);
+  assert.match(warningOf(options), /^log option labels-regex is ignored: the pattern is too complex/);
+});
+
+test("a small pattern is ignored if the labels are too long for it", () => {
+  const warnings: string[] = [];
+  const container = { labels: { ["a".repeat(10_000)]: "1" }, env: [] };
+  assert.deepEqual(
+    logAttributes({ "labels-regex": "a{1000}" }, container, (warning) => warnings.push(warning)),
+    {},
+  );
+  assert.match(warnings.join(), /too complex/);
 });
