@@ -2,6 +2,7 @@
 
 import { closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs";
 import { errorText, hasErrno, invalid } from "../proto/base/errors.ts";
+import { decodeText } from "../proto/base/text-file.ts";
 import { type Json, asObject, parseConfig } from "./docker/credentials/config-file.ts";
 
 export const DEFAULT_STATE_DIR = "/var/lib/tsswarm";
@@ -79,10 +80,7 @@ function readText(path: string): string {
     const stats = fstatSync(fd);
     if (!stats.isFile()) throw new Error("it is not a regular file");
     if (stats.size > BYTES_MAX) throw new Error(`it is larger than ${BYTES_MAX} bytes`);
-    const bytes = readFileSync(fd);
-    if (bytes.includes(0)) throw new Error("it seems to be UTF-16 or binary; save it as UTF-8");
-    // The decoder drops a byte order mark.
-    return new TextDecoder().decode(bytes);
+    return decodeText(readFileSync(fd));
   } finally {
     closeSync(fd);
   }

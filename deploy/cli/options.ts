@@ -6,6 +6,7 @@ import { parseInteger } from "../../proto/base/integer.ts";
 import { parsePair } from "../../proto/fields/text-forms.ts";
 import type { Filter } from "../../proto/gen/control.ts";
 import { parseEnvFile } from "../../proto/parse/env-file.ts";
+import { REPLACEMENT } from "../../proto/base/text-file.ts";
 import { readLines } from "./text.ts";
 import { UsageError } from "./usage.ts";
 
@@ -80,7 +81,7 @@ export function envOf(
     if (text.includes("=") && !text.startsWith("=")) return [text];
     if (text === "" || text.startsWith("=")) throw invalid(`invalid environment variable: ${text}`);
     const value = shell[text];
-    if (value?.includes("\uFFFD") === true)
+    if (value?.includes(REPLACEMENT) === true)
       throw invalid(`the value of ${text} in this shell is not UTF-8: convert it first`);
     return value === undefined ? [] : [`${text}=${value}`];
   });

@@ -1,7 +1,7 @@
 // Groups a Dockerfile's lines into statements, handling parser directives, comments, line continuations and
 // here-documents.
 
-import { type DecodedText, decodeTextFile } from "../../../proto/base/text-file.ts";
+import { type DecodedText, decodeWithFlaws, splitLines } from "../../../proto/base/text-file.ts";
 import { DOCKERFILE } from "../../../proto/base/size-limits.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { heredocMarkersOf, readHeredoc } from "./heredoc.ts";
@@ -29,18 +29,21 @@ export function readSyntax(bytes: Uint8Array): Syntax {
   if (bytes.length === 0) throw syntaxError("the Dockerfile cannot be empty");
   if (bytes.length > DOCKERFILE.max)
     throw syntaxError("the Dockerfile is larger than 2 MiB: move data into files and COPY them");
-  return new Reader(decodeTextFile(bytes)).read();
+  return new Reader(decodeWithFlaws(bytes)).read();
 }
 
 class Reader {
-  readonly #text: DecodedText;
+  readonly #lines: string[];
+  readonly #flawOf: DecodedText["flawOf"];
   readonly #warnings: Dockerfile["warnings"][number][] = [];
   #escape = "\\";
   /** The number of the last line read. */
   #line = 0;
 
-  constructor(text: DecodedText) {
-    this.#text = text;
+  constructor({ flawOf, text }: DecodedText) {
+    this.#lines = splitLines(text);
+    if (this.#lines.at(-1) === "") this.#lines.pop();
+    this.#flawOf = flawOf;
   }
 
   read(): Syntax {
@@ -61,7 +64,7 @@ class Reader {
   /** Parser directives end at the first line that is not one. */
   #directives(): void {
     const seen = new Set<string>();
-    for (const line of this.#text.lines) {
+    for (const line of this.#lines) {
       const [, written, value = ""] = /^#\s*(syntax|escape|check)\s*=\s*(\S.*)$/is.exec(line.trim()) ?? [];
       if (written === undefined) return;
       const name = written.toLowerCase();
@@ -105,15 +108,15 @@ class Reader {
   }
 
   #nextCode(): string | undefined {
-    while (/^\s*#(?!\0)/.test(this.#text.lines[this.#line] ?? "")) this.#line++;
+    while (/^\s*#(?!\0)/.test(this.#lines[this.#line] ?? "")) this.#line++;
     return this.#next();
   }
 
   #next(): string | undefined {
-    const line = this.#text.lines[this.#line];
+    const line = this.#lines[this.#line];
     if (line === undefined) return undefined;
     this.#line++;
-    const flaw = this.#text.flawOf(line);
+    const flaw = this.#flawOf(line);
     if (flaw !== undefined) throw this.#error(`the line ${flaw}`);
     if (Buffer.byteLength(line) > LINE_BYTES_MAX)
       throw this.#error(`dockerfile line greater than max allowed size of ${LINE_BYTES_MAX}`);

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { type SecureContext, createSecureContext, rootCertificates } from "node:tls";
 import { BoundedMap } from "../../../proto/base/bounded-map.ts";
 import { SwarmError, causedBy, hasErrno, preconditionError } from "../../../proto/base/errors.ts";
-import { readSmallFile } from "../../../proto/base/small-file.ts";
+import { readPemFile } from "../../../proto/base/small-file.ts";
 
 export interface TlsSettings {
   /** Identical for identical files. */
@@ -97,7 +97,7 @@ export class Certificates {
       throw unreadable(directory, error);
     });
     const read = (name: string): Promise<string> =>
-      readSmallFile(join(directory, name)).catch((error: unknown) => {
+      readPemFile(join(directory, name)).catch((error: unknown) => {
         throw unreadable(join(directory, name), error);
       });
     const half = (name: string, other: string): SwarmError =>

@@ -8,6 +8,7 @@ import { readBounded, readInput } from "../../client/small-files.ts";
 import { type StoredContext, checkContext, expiryOf, parseContext } from "../../client/contexts/parse.ts";
 import type { Env } from "../../client/contexts/selection.ts";
 import { hasContext, readContext, writeContext } from "../../client/contexts/store.ts";
+import { decodeLeniently } from "../../../proto/base/text-file.ts";
 
 interface CreateOptions {
   readonly docker?: readonly string[];
@@ -75,7 +76,7 @@ function endpointOf(given: readonly string[]): object {
     if (key === undefined)
       throw invalid(`invalid --docker value "${pair}": use host=URL, ca=FILE, cert=FILE or key=FILE`);
     if (key === "host") endpoints.push(value);
-    else tls[key] = readBounded(value).toString();
+    else tls[key] = decodeLeniently(readBounded(value));
   }
   return { version: 1, endpoints, tls: Object.keys(tls).length === 0 ? undefined : tls };
 }

@@ -2,7 +2,7 @@
 
 import { type Command, Option } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
-import { asUtf8 } from "../../../proto/base/text-file.ts";
+import { decodeLeniently } from "../../../proto/base/text-file.ts";
 import { asWarning } from "../../../proto/base/warning.ts";
 import { AcmeConfig, AcmeDns } from "../../../proto/gen/route-specs.ts";
 import { ClusterSpec } from "../../../proto/gen/specs.ts";
@@ -70,9 +70,7 @@ export async function readAcme(context: Context, options: AcmeOptions): Promise<
   if (acmeEabKeyFile === undefined && (acmeEabKid ?? "") !== "")
     throw invalid("--acme-eab-kid requires --acme-eab-key-file");
   const read = async (path: string, what: string): Promise<string> =>
-    asUtf8(await readContent(context, path, { what, bytesMax: ACME_CA_BYTES_MAX }))
-      .toString()
-      .trim();
+    decodeLeniently(await readContent(context, path, { what, bytesMax: ACME_CA_BYTES_MAX })).trim();
   const settings = {
     ...(acmeAgreeTos !== undefined && { agreeTos: acmeAgreeTos }),
     ...(acmeEmail !== undefined && { email: acmeEmail }),

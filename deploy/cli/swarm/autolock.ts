@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { preconditionError } from "../../../proto/base/errors.ts";
-import { asUtf8 } from "../../../proto/base/text-file.ts";
+import { decodeText } from "../../../proto/base/text-file.ts";
 import { asWarning, labeled } from "../../../proto/base/warning.ts";
 import type { GetUnlockKeyResponse } from "../../../proto/gen/autolock.ts";
 import { InfoResponse_LocalNodeState } from "../../../proto/gen/local.ts";
@@ -63,7 +63,7 @@ async function unlock(context: Context): Promise<void> {
   const key =
     stdin.isTTY === true
       ? await promptLine(context, "Please enter unlock key: ", { isHidden: true })
-      : asUtf8(await readContent(context, "-", { what: "key", bytesMax: 1_024 })).toString();
+      : decodeText(await readContent(context, "-", { what: "key", bytesMax: 1_024 }), "the unlock key");
   await local.swarmUnlock({ key }, { signal });
 }
 

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
-import { asUtf8 } from "../../../proto/base/text-file.ts";
+import { decodeLeniently } from "../../../proto/base/text-file.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import { RootRotation_Phase as Phase } from "../../../proto/gen/ca-rotation.ts";
 import { type Cluster, NodeStatus_State, type RootCa } from "../../../proto/gen/objects.ts";
@@ -78,11 +78,7 @@ async function show(context: Context): Promise<void> {
 async function rotate(context: Context, options: CaOptions): Promise<void> {
   const { certExpiry, detach = false, quiet = false } = options;
   const read = async (path: string | undefined, what: string): Promise<string> =>
-    path === undefined
-      ? ""
-      : asUtf8(await readContent(context, path, { what, bytesMax: 16_384 }))
-          .toString()
-          .trim();
+    path === undefined ? "" : decodeLeniently(await readContent(context, path, { what, bytesMax: 16_384 })).trim();
   const caCertPem = await read(options.caCert, "CA certificate");
   const caKeyPem = await read(options.caKey, "CA key");
   const edit = certExpiry === undefined ? undefined : (spec: ClusterSpec) => changedCluster(spec, { certExpiry });

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
-import { decodeTextFile } from "../../../proto/base/text-file.ts";
+import { decodeLeniently, decodeWithFlaws, splitLines } from "../../../proto/base/text-file.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import type { SetRedisRequest } from "../../../proto/gen/redis.ts";
 import { DAY_MS } from "../../../proto/model/redis/sink.ts";
@@ -69,8 +69,8 @@ function retention(text: string): number {
 /** Reads one line for each input. Further lines go to the last, which makes it invalid. */
 async function readUrls(context: Context, inputs: readonly UrlInput[]): Promise<readonly string[]> {
   if (inputs.length === 0) return [];
-  const { flawOf, lines } = decodeTextFile(await readAll(context, inputs));
-  const given = lines.join("\n").trim().split("\n");
+  const { flawOf, text } = decodeWithFlaws(await readAll(context, inputs));
+  const given = splitLines(text.trim());
   return inputs.map(({ flag }, at) => {
     const url = given
       .slice(at, at === inputs.length - 1 ? undefined : at + 1)
@@ -92,7 +92,7 @@ async function readAll(context: Context, inputs: readonly UrlInput[]): Promise<B
 
 /** Extracts only the certificates, so that a private key in the same file is not sent. */
 function certificatesIn(path: string): string {
-  const text = decodeTextFile(readBounded(path)).lines.join("\n");
+  const text = splitLines(decodeLeniently(readBounded(path))).join("\n");
   const found = text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
   if (found === null) throw invalid(`--redis-ca ${path} contains no certificate in PEM format`);
   return withinLimit(found.join("\n"), CA_BUNDLE, `--redis-ca ${path}`);

@@ -1,7 +1,7 @@
 // The token of `tsswarm swarm join`. A file or stdin keeps it out of the process list and the shell's history.
 
 import type { Command } from "commander";
-import { asUtf8 } from "../../../proto/base/text-file.ts";
+import { decodeText } from "../../../proto/base/text-file.ts";
 import { FLAG_EXIT } from "../command-line.ts";
 import type { Context } from "../context.ts";
 import { readContent } from "../secrets/content.ts";
@@ -17,6 +17,5 @@ export async function tokenOf(context: Context, { token, tokenFile }: TokenOptio
   if (token !== undefined || tokenFile === undefined)
     throw new UsageError(command, "specify either --token or --token-file", FLAG_EXIT);
   const content = await readContent(context, tokenFile, { what: "join token", bytesMax: 4_096 });
-  // Trimming also removes a byte order mark.
-  return asUtf8(content).toString().trim();
+  return decodeText(content, `--token-file ${tokenFile}`).trim();
 }

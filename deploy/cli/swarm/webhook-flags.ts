@@ -4,7 +4,6 @@ import { X509Certificate, randomBytes } from "node:crypto";
 import type { Command } from "commander";
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { capitalize } from "../../../proto/base/text.ts";
-import { asUtf8 } from "../../../proto/base/text-file.ts";
 import type { SetWebhookRequest } from "../../../proto/gen/alerts.ts";
 import type { SetMonitoringRequest } from "../../../proto/gen/readiness.ts";
 import {
@@ -108,7 +107,7 @@ async function readText(
   if (path === "-" && context.stdin.isTTY === true && what !== "CA")
     return (await promptLine(context, `${capitalize(of)} ${what}: `, { isHidden: true })).trim();
   const bytes = await readContent(context, path, { what: `${of} ${what}`, bytesMax: CA_BYTES_MAX });
-  return linesOf(asUtf8(bytes), `the ${of} ${what}`).join("\n").trim();
+  return linesOf(bytes, `the ${of} ${what}`).join("\n").trim();
 }
 
 async function readCa(context: Context, path: string): Promise<string> {

@@ -12,6 +12,7 @@ import { type Context, inform, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collect } from "../options.ts";
 import { readContent } from "../secrets/content.ts";
+import { decodeLeniently, decodeText } from "../../../proto/base/text-file.ts";
 import { parsePeriod } from "./credential.ts";
 
 interface SetOptions {
@@ -81,7 +82,7 @@ async function set(context: Context, options: SetOptions): Promise<void> {
     trustEmail,
     scopes: scope.flatMap((list) => list.split(/[ ,]+/)),
     lifetimeMs: lifetime,
-    caPem: caFile === undefined ? "" : readBounded(caFile).toString(),
+    caPem: caFile === undefined ? "" : decodeLeniently(readBounded(caFile)),
   };
   const clientSecret = clientSecretFile === undefined ? "" : await readSecret(context, clientSecretFile);
   await (await context.control()).setSso({ spec, clientSecret }, { signal: context.signal });
@@ -102,7 +103,7 @@ async function set(context: Context, options: SetOptions): Promise<void> {
 }
 
 async function readSecret(context: Context, path: string): Promise<string> {
-  const secret = (await readContent(context, path, { what: "client secret", bytesMax: 8_192 })).toString().trim();
+  const secret = decodeText(await readContent(context, path, { what: "client secret", bytesMax: 8_192 }), path).trim();
   if (secret === "") throw invalid(`--client-secret-file ${path} is empty: write the client secret into it`);
   return secret;
 }

@@ -2,6 +2,7 @@
 
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { errorText, invalid } from "../../../proto/base/errors.ts";
+import { decodeText } from "../../../proto/base/text-file.ts";
 import { parseEndpoint } from "./endpoint.ts";
 import type { ContextFile } from "./file.ts";
 
@@ -18,13 +19,12 @@ export interface StoredContext extends ContextFile {
 export type Credentials = NonNullable<ContextFile["tls"]>;
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Accepts JSON or its base64 form, in UTF-8 or UTF-16. `source` names it in errors. Throws InvalidArgument. */
+/** Accepts JSON or its base64 form. `source` names it in errors. Throws InvalidArgument. */
 export function parseContext(bytes: Buffer, source: string): StoredContext {
-  const text = decode(bytes);
-  const json = text.startsWith("{") ? text : decode(Buffer.from(text, "base64"));
+  const text = decodeText(bytes, `invalid context in ${source}`).trim();
   let fields: unknown;
   try {
-    fields = JSON.parse(json);
+    fields = JSON.parse(text.startsWith("{") ? text : decodeText(Buffer.from(text, "base64")));
   } catch {
     throw invalid(
       `invalid context in ${source}: expected the complete output of "tsswarm user create" or "tsswarm context export"`,
@@ -63,7 +63,7 @@ export function checkContext(
 export function checkCredentials({ ca, cert, key }: Fields): Credentials {
   const certificate = (pem: string): X509Certificate => new X509Certificate(pem);
   const read = <T>(pem: unknown, parse: (pem: string) => T, problem: string): readonly [string, T] => {
-    const text = typeof pem === "string" ? pem.replace(/^\uFEFF/, "") : "";
+    const text = typeof pem === "string" ? pem : "";
     try {
       return [text, parse(text)];
     } catch {
@@ -87,11 +87,4 @@ export function expiryOf({ cert }: Credentials): Date {
 
 function isList(value: unknown): value is readonly string[] {
   return Array.isArray(value) && value.length <= ENDPOINTS_MAX && value.every((each) => typeof each === "string");
-}
-
-/** Windows PowerShell redirects output as UTF-16. The decoder drops a byte-order mark. */
-function decode(bytes: Buffer): string {
-  const [first, second] = bytes;
-  const encoding = first === 0xfe || first === 0 ? "utf-16be" : first === 0xff || second === 0 ? "utf-16le" : "utf-8";
-  return new TextDecoder(encoding).decode(bytes).trim();
 }

@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { errorText, invalid } from "../../../proto/base/errors.ts";
 import { readBounded } from "../small-files.ts";
+import { decodeLeniently } from "../../../proto/base/text-file.ts";
 import { parseEndpoint } from "./endpoint.ts";
 import { type StoredContext, checkCredentials, parseContext } from "./parse.ts";
 import { DATA_VARIABLE, type Selection, type Target, hasTlsFlags } from "./selection.ts";
@@ -21,7 +22,8 @@ export function resolveSelection(selection: Selection, target: Target): StoredCo
   const { env, tlscacert, tlscert, tlskey } = target;
   const dir =
     env["DOCKER_CERT_PATH"] ?? env["DOCKER_CONFIG"] ?? join(env["HOME"] ?? env["USERPROFILE"] ?? "/", ".docker");
-  const read = (path: string | undefined, name: string): string => readBounded(path ?? join(dir, name)).toString();
+  const read = (path: string | undefined, name: string): string =>
+    decodeLeniently(readBounded(path ?? join(dir, name)));
   try {
     const files = { ca: read(tlscacert, "ca.pem"), cert: read(tlscert, "cert.pem"), key: read(tlskey, "key.pem") };
     return { version: 1, endpoints: [host], tls: checkCredentials(files) };

@@ -54,8 +54,7 @@ export async function registryOptions(
 
 async function fileSettings(file: string): Promise<FileSettings> {
   const text = (await readSmallFile(file).catch(unlessMissing)) ?? "{}";
-  // Some editors start a file with a byte order mark.
-  const keys = objectOf(parseConfig(text.replace(/^\uFEFF/, "").trim() || "{}"), "it");
+  const keys = objectOf(parseConfig(text.trim() || "{}"), "it");
   const proxies = objectOf(keys["proxies"] ?? {}, '"proxies"');
   return {
     mirrors: stringsOf(keys, "registry-mirrors").map(checkMirror),

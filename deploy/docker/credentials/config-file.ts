@@ -27,7 +27,7 @@ export function configPath(env: Environment): string {
  */
 export async function readConfig(path: string): Promise<Json> {
   try {
-    const text = (await readSmallFile(path)).replace(/^\uFEFF/, "");
+    const text = await readSmallFile(path);
     return text.trim() === "" ? {} : asObject(parseConfig(text), "the content");
   } catch (error) {
     if (hasErrno(error, "ENOENT")) return {};

@@ -1,7 +1,6 @@
 // Reads the secrets, configs and services that a route's options name. Pure.
 
-import { isUtf8 } from "node:buffer";
-import { asUtf8 } from "../../../proto/base/text-file.ts";
+import { decodeWithFlaws } from "../../../proto/base/text-file.ts";
 import type { RouteConfig, RouteOptions_ForwardAuth } from "../../../proto/gen/route-specs.ts";
 import type { RouteResources } from "../../../proto/gen/routes.ts";
 import { ERROR_PAGE_BYTES_MAX } from "../../../proto/model/routes/defaults.ts";
@@ -53,14 +52,15 @@ export function readOptionFile(view: ReadTx, route: RouteConfig, noun: FileKindN
   if (version.templateDriver !== "") return { problem: `${noun} ${name} is a template, which routers cannot expand` };
   if (version.data.length === 0)
     return { problem: `${noun} ${name} was not in the backup: run \`tsswarm ${noun} set ${name}\`` };
-  const value = asUtf8(Buffer.from(version.data));
-  if (noun === "config" && (!isUtf8(value) || value.includes(0)))
+  const { flawOf, text } = decodeWithFlaws(version.data);
+  const value = Buffer.from(text);
+  if (noun === "config" && flawOf(text) !== undefined)
     return { problem: `config ${name} is not text: save the error page as UTF-8` };
   if (noun === "config")
     return value.length <= ERROR_PAGE_BYTES_MAX
       ? { value }
       : { problem: `config ${name} is too large: an error page must be at most ${ERROR_PAGE_BYTES_MAX / 1024} KiB` };
-  const users = parseHtpasswd(value.toString());
+  const users = parseHtpasswd(text);
   return users.kind === "valid"
     ? { value }
     : { problem: `secret ${name} is not a valid htpasswd file: ${users.problem}` };

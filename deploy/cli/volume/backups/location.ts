@@ -8,6 +8,7 @@ import { BACKUP_CREDENTIAL, CA_BUNDLE, SSH_KEY, withinLimit } from "../../../../
 import { isSftp } from "../../../../proto/model/volume/sftp.ts";
 import type { Context } from "../../context.ts";
 import { readContent } from "../../secrets/content.ts";
+import { decodeText } from "../../../../proto/base/text-file.ts";
 
 export interface LocationOptions {
   readonly endpoint?: string;
@@ -42,7 +43,12 @@ export async function readRepository(
   if ([caFile, passphraseFile, secretAccessKeyFile, sshKeyFile].filter((path) => path === "-").length > 1)
     throw invalid("only one file can be read from STDIN");
   const read = async (path: string | undefined, what: string): Promise<string> =>
-    path === undefined ? "" : (await readContent(context, path, { what, bytesMax: CA_BUNDLE.max })).toString().trim();
+    path === undefined
+      ? ""
+      : decodeText(
+          await readContent(context, path, { what, bytesMax: CA_BUNDLE.max }),
+          `the ${what} in ${path === "-" ? "stdin" : path}`,
+        ).trim();
   const hasSsh = sshKeyFile !== undefined || hostKey !== undefined;
   if (hasSsh && location !== undefined && !isSftp({ url: location }))
     throw invalid("--ssh-key-file and --host-key need a location of the form sftp://USER@HOST/PATH");

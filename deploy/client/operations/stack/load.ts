@@ -3,7 +3,6 @@
 import { existsSync, statSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { invalid } from "../../../../proto/base/errors.ts";
-import { asUtf8 } from "../../../../proto/base/text-file.ts";
 import type { StoredSource } from "../../../../proto/gen/stack-versions.ts";
 import { ALLOWANCES } from "../../../../proto/model/service/privileges.ts";
 import { type LoadRequest, type Project, loadProject } from "../../../docker/compose/load.ts";
@@ -141,8 +140,7 @@ function pastedFiles(texts: readonly StackText[], basedOn: StoredSource | undefi
 }
 
 /**
- * Reads a stack's files from disk, up to a size limit. Each file is read only once, because it may be a pipe. Text is
- * UTF-8, or UTF-16 with a byte order mark, which PowerShell writes and Docker accepts.
+ * Reads a stack's files from disk, up to a size limit. Each file is read only once, because it may be a pipe.
  */
 export function diskFiles(stdin?: Uint8Array): Files {
   const known = new Map<string, Buffer | undefined>([["-", stdin && Buffer.from(stdin)]]);
@@ -158,6 +156,6 @@ export function diskFiles(stdin?: Uint8Array): Files {
     isRegular,
     isExecutable,
     permissions: (path) => (process.platform !== "win32" && isRegular(path) ? statSync(path) : undefined),
-    text: (path) => linesOf(asUtf8(bytes(path)), path === "-" ? "stdin" : path).join("\n"),
+    text: (path) => linesOf(bytes(path), path === "-" ? "stdin" : path).join("\n"),
   };
 }

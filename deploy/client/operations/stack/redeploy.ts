@@ -1,12 +1,12 @@
 // Deploys a stack again from its stored files, without the directory and the shell that it was deployed from.
 
-import { asUtf8 } from "../../../../proto/base/text-file.ts";
+import { decodeLeniently } from "../../../../proto/base/text-file.ts";
 import type { StoredSource } from "../../../../proto/gen/stack-versions.ts";
 import type { StackText } from "./load.ts";
 import type { StackOptions } from "./prepare.ts";
 
 export function textsOf({ files }: StoredSource): readonly StackText[] {
-  return files.map(({ data, name }) => ({ name, text: asUtf8(Buffer.from(data)).toString() }));
+  return files.map(({ data, name }) => ({ name, text: decodeLeniently(data) }));
 }
 
 /** Part of a request for `deployStack`. It lacks `allow` and `prune`, which need the consent of whoever deploys. */

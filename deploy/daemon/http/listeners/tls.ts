@@ -3,7 +3,7 @@
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { type Server, createServer } from "node:tls";
 import { SwarmError, errorText, invalid } from "../../../../proto/base/errors.ts";
-import { readSmallFile } from "../../../../proto/base/small-file.ts";
+import { readPemFile } from "../../../../proto/base/small-file.ts";
 import type { ApiOptions } from "./options.ts";
 
 const HANDSHAKE_MS = 30_000;
@@ -28,7 +28,7 @@ export interface PemFile {
 /** Throws InvalidArgument naming the flag. */
 export async function readPem(file: Omit<PemFile, "pem">): Promise<PemFile> {
   try {
-    const pem = (await readSmallFile(file.path)).replace(/^\uFEFF/, "");
+    const pem = await readPemFile(file.path);
     if (file.kind === "key") createPrivateKey({ key: pem, passphrase: "" });
     else new X509Certificate(pem);
     return { ...file, pem };

@@ -3,7 +3,7 @@
 
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { sha256Hex } from "../../../../proto/base/sha256.ts";
-import { asUtf8 } from "../../../../proto/base/text-file.ts";
+import { decodeLeniently } from "../../../../proto/base/text-file.ts";
 import { FileSpec } from "../../../../proto/gen/specs.ts";
 import type { NormalizedFile, NormalizedFileVersion } from "../../../../proto/model/objects.ts";
 import { parseHtpasswd } from "../../../../proto/model/routes/htpasswd.ts";
@@ -78,7 +78,7 @@ function narrowed(view: ReadTx, current: NormalizedFileVersion | undefined, htpa
 }
 
 function textOf({ data }: NormalizedFileVersion): string {
-  return asUtf8(Buffer.from(data)).toString();
+  return decodeLeniently(data);
 }
 
 function usersIn(text: string): ReadonlyMap<string, string> {

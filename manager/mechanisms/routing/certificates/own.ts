@@ -2,7 +2,7 @@
 
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { invalid } from "../../../../proto/base/errors.ts";
-import { asUtf8 } from "../../../../proto/base/text-file.ts";
+import { decodeLeniently } from "../../../../proto/base/text-file.ts";
 import { type WarningText, asWarning, labeled } from "../../../../proto/base/warning.ts";
 import { type RouteConfig, RouteConfig_Tls } from "../../../../proto/gen/route-specs.ts";
 import { DEFAULT_HOST } from "../../../../proto/model/routes/hosts.ts";
@@ -64,7 +64,7 @@ export function readOwn(view: SecretView, route: OwnRoute): Bundle | BundleProbl
     if (version.templateDriver !== "") return { kind: "invalid", reason: `secret ${name} is a template` };
     if (version.data.length === 0)
       return { kind: "invalid", reason: `secret ${name} was not in the backup: run \`tsswarm secret set ${name}\`` };
-    texts.push(asUtf8(Buffer.from(version.data)).toString());
+    texts.push(decodeLeniently(version.data));
   }
   const [chain = "", key = chain] = texts;
   const found = readBundle({ chain, key });

@@ -74,13 +74,15 @@ test("flags and the file combine, but may not set the same thing", () => {
 test("files from Windows editors and empty files work", () => {
   assert.equal(load('\uFEFF{\r\n  "log-level": "warn"\r\n}\r\n').logLevel, "warn");
   assert.deepEqual(load("\n"), parseDaemonOptions([]));
+  assert.deepEqual(load(Buffer.from("\uFEFF{}", "utf16le")), parseDaemonOptions([]));
 });
 
 test("an invalid file is rejected with its path and the cause", () => {
   for (const [content, cause] of [
     ['{\n"labels": [],\n}', /invalid JSON \(line 3 column 1\)/],
     ["[]", /not a JSON object/],
-    [Buffer.from("\uFEFF{}", "utf16le"), /save it as UTF-8/],
+    [Buffer.from("{}", "utf16le"), /save the file as UTF-8/],
+    [Buffer.from('{"labels": ["city=Köln"]}', "latin1"), /line 1 is not UTF-8/],
     [" ".repeat(1_048_577), /larger than/],
     [{ "live-restore": true, validate: true }, /unknown keys "live-restore", "validate"; the keys are .*data-root/],
     ['{"__proto__": 1}', /unknown key "__proto__"/],

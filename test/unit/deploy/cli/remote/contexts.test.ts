@@ -77,8 +77,8 @@ test("a context file may be UTF-16, have a BOM and CRLF, or be base64", () => {
   const windows = `\uFEFF${TEXT.replaceAll("\n", "\r\n")}\r\n`;
   const forms = [Buffer.from(windows), Buffer.from(windows, "utf16le"), Buffer.from(windows, "utf16le").swap16()];
   const encoded = forms.map((form) => Buffer.from(form.toString("base64").replace(/.{76}/g, "$&\n")));
-  for (const form of [...forms, ...encoded, Buffer.from(TEXT, "utf16le")])
-    assert.deepEqual(parseContext(form, "f"), FILE);
+  for (const form of [...forms, ...encoded]) assert.deepEqual(parseContext(form, "f"), FILE);
+  assert.throws(() => parseContext(Buffer.from(TEXT, "utf16le"), "f"), /in f: line 1 .*without a byte order mark/);
 });
 
 test("a damaged context file is rejected without quoting it", async () => {
