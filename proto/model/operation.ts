@@ -1,25 +1,26 @@
 // The kinds of long operations (operations.proto).
 
+/** If several operations block a request, its error names the one whose kind comes first here. */
 export const OPERATION_KINDS = [
+  "upgrade",
+  "reboot",
+  "migration",
   "deploy",
   "update",
   "drain",
   "move",
-  "backup",
   "restore",
-  "restore-test",
+  "conversion",
   "failover",
   "activation",
   "growth",
-  "conversion",
+  "backup",
+  "restore-test",
   "cluster-restore",
   "recovery",
-  "ca-rotation",
-  "role-change",
   "replacement",
-  "upgrade",
-  "reboot",
-  "migration",
+  "role-change",
+  "ca-rotation",
 ] as const;
 
 export type OperationKind = (typeof OPERATION_KINDS)[number];

@@ -7,7 +7,7 @@ import type { HostProbe } from "../../manager/mechanisms/dispatcher/liveness/hos
 import type { Source } from "../../manager/features/history/fetcher.ts";
 import { HistoryStore } from "../../manager/features/history/history-store.ts";
 import type { History } from "../../manager/features/history/types.ts";
-import { LeaderServices, type LeaderServicesOptions } from "../../manager/app/leader/services.ts";
+import { LeaderServices } from "../../manager/app/leader/services.ts";
 import { RaftStorage } from "../../manager/persistence/replication/storage/raft-storage.ts";
 import { ReplicatedLog } from "../../manager/persistence/replication/replicated-log.ts";
 import type { Proposer, ReplayTarget } from "../../manager/persistence/store/proposer.ts";
@@ -27,6 +27,7 @@ import type { Network } from "./network.ts";
 import { type Pace, SimProcess } from "./process.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { type DiskState, SlowDisk } from "./slow-disk.ts";
+import type { LeaderServicesOptions } from "../../manager/app/leader/options.ts";
 
 const DIR = "/state/manager";
 /** The approximate delay before a daemon that exited is restarted. */

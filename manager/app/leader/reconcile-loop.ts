@@ -9,129 +9,20 @@ import { Notifier } from "../../../proto/base/notifier.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { DurationHistogram, type MetricFamily, counter } from "../../../proto/model/monitoring/metrics.ts";
-import { AnnouncePass } from "../../features/alerts/announce.ts";
-import { AlertPass } from "../../features/alerts/alert-pass.ts";
-import { AllocatePass } from "../../mechanisms/allocator/allocate.ts";
 import type { StallSource } from "../../operations/stall-clock.ts";
-import { CertificatePass } from "../../features/certificates/pass.ts";
-import { Advisor } from "../../features/autoscale/advisor.ts";
-import { AutoscalePass } from "../../features/autoscale/autoscale-pass.ts";
-import { whyNoRollback } from "../../lifecycle/services/rollback-checks.ts";
-import type { RollbackDeps } from "../../lifecycle/services/image.ts";
-import { FileRollPass } from "../../lifecycle/secrets/roll.ts";
-import { FileSweepPass } from "../../lifecycle/secrets/sweep.ts";
 import { CanaryObserver } from "../../mechanisms/orchestrator/canary/observer.ts";
-import { DrainPass } from "../../mechanisms/orchestrator/drain.ts";
-import { EnforcePass } from "../../mechanisms/orchestrator/enforce.ts";
-import { GlobalPass } from "../../mechanisms/orchestrator/global.ts";
-import { HandoverPass } from "../../mechanisms/orchestrator/handover.ts";
-import { hidingKeptTasks } from "../../mechanisms/orchestrator/restore/hide-kept.ts";
-import { JobPass } from "../../mechanisms/orchestrator/jobs/jobs.ts";
-import { MoveTasksPass } from "../../mechanisms/orchestrator/move-tasks.ts";
 import { OpenRequests } from "../../mechanisms/orchestrator/open-requests.ts";
-import { PruneJoinTokensPass } from "../../mechanisms/orchestrator/prune-join-tokens.ts";
-import { PrunePass } from "../../mechanisms/orchestrator/prune-nodes.ts";
-import { ReapPass } from "../../mechanisms/orchestrator/reap.ts";
-import { RebalancePass } from "../../mechanisms/orchestrator/rebalance.ts";
-import { ReplicatedPass } from "../../mechanisms/orchestrator/replicated.ts";
-import { RestartPass } from "../../mechanisms/orchestrator/restart.ts";
-import { RestorePass } from "../../mechanisms/orchestrator/restore/restore.ts";
-import { SucceedPass } from "../../mechanisms/orchestrator/succeed.ts";
-import { UpdatePass } from "../../mechanisms/orchestrator/update/update.ts";
-import { RestoreTestPass } from "../../mechanisms/volumes/restore-tests/pass.ts";
 import { PassRunner } from "../../passes/pass-runner.ts";
-import type { NewId, Pass } from "../../passes/pass.ts";
 import type { RouterReports } from "../../mechanisms/routing/reports.ts";
-import { SchedulePass } from "../../mechanisms/scheduler/schedule.ts";
-import { DeployPass } from "../../lifecycle/stacks/rollout/deploy-pass.ts";
-import { CredentialsPass } from "../../lifecycle/stacks/credentials-pass.ts";
-import type { NodeReports } from "../../lifecycle/stacks/unreachable.ts";
 import type { Store } from "../../persistence/store/store.ts";
-import { EpochPass } from "../../mechanisms/volumes/epochs/epoch-pass.ts";
-import { BackupPass } from "../../mechanisms/volumes/backups/backup-pass.ts";
-import { VolumeRestorePass } from "../../mechanisms/volumes/backups/restore-pass.ts";
-import { FailoverPass } from "../../mechanisms/volumes/failover/pass.ts";
-import { HomePass } from "../../mechanisms/volumes/home-pass.ts";
-import { NeedsPass } from "../../mechanisms/volumes/placement/needs-pass.ts";
-import { ReplicaPass } from "../../mechanisms/volumes/replicas/replica-pass.ts";
-import { MovePass } from "../../mechanisms/volumes/moves/pass.ts";
-import { RecoveryPass } from "../../mechanisms/volumes/recovery/pass.ts";
-import { DeletionPass } from "../../lifecycle/stacks/expiry/deletion-pass.ts";
-import { ExpiryPass } from "../../lifecycle/stacks/expiry/pass.ts";
-import { AnonymousVolumePass } from "../../mechanisms/orchestrator/anonymous-volumes.ts";
+import { type PassDeps, leaderPasses } from "../../features/catalog.ts";
 
-export interface PassDeps extends RollbackDeps, NodeReports {
-  /** Without it, traffic canaries see no requests. */
-  readonly canaries?: CanaryObserver;
-  /** Without it, a scale-down does not prefer idle tasks. */
-  readonly openRequests?: OpenRequests | undefined;
-  /** Without it, no service is scaled. */
-  readonly advisor?: Advisor;
-}
-
-/**
- * Returns all passes in the order in which they run. `draw` supplies jitter in [0, 1), and the default is no jitter.
- */
-export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, deps: PassDeps = {}): readonly Pass[] {
-  const passes = [
-    // First, because one of its steps may need an entire transaction.
-    new DeployPass(newTaskId, deps),
-    // Before tasks are created, because they need the credentials.
-    new CredentialsPass(newTaskId),
-    new RestorePass(),
-    // Before tasks are created, because a successor must get the mounts.
-    new AnonymousVolumePass(newTaskId),
-    new FileRollPass(newTaskId),
-    new AutoscalePass(deps.advisor ?? new Advisor()),
-    new JobPass(newTaskId),
-    new GlobalPass(newTaskId),
-    new ReplicatedPass(newTaskId, deps.openRequests),
-    new VolumeRestorePass(newTaskId),
-    new RecoveryPass(newTaskId),
-    new EpochPass(newTaskId),
-    new HomePass(),
-    new NeedsPass(),
-    new ReplicaPass(newTaskId),
-    new FailoverPass(newTaskId),
-    new BackupPass(newTaskId),
-    // After the backups, so that a test waits for one that is due at the same time.
-    new RestoreTestPass(newTaskId),
-    new UpdatePass(
-      newTaskId,
-      (tx, rollback) => whyNoRollback(deps, tx, rollback),
-      deps.canaries ?? new CanaryObserver(),
-    ),
-    // Before the restart pass, which must not see a placeholder whose task has exited.
-    new MovePass(newTaskId),
-    new MoveTasksPass(newTaskId),
-    new RestartPass(newTaskId, draw),
-    new SucceedPass(),
-    new EnforcePass(newTaskId),
-    new DrainPass(newTaskId),
-    new HandoverPass(newTaskId),
-    new RebalancePass(newTaskId),
-    new AllocatePass(newTaskId),
-    new SchedulePass(),
-    new ExpiryPass(newTaskId),
-    new DeletionPass(newTaskId),
-    new PrunePass(),
-    new PruneJoinTokensPass(),
-    new ReapPass(),
-    new FileSweepPass(),
-    new CertificatePass(newTaskId),
-    new AlertPass(newTaskId),
-    new AnnouncePass(newTaskId),
-  ];
-  return passes.map(hidingKeptTasks);
-}
-
-export interface ReconcileLoopOptions extends RollbackDeps, NodeReports {
+export interface ReconcileLoopOptions extends Omit<PassDeps, "canaries" | "openRequests"> {
   readonly store: Store;
   readonly clock: Clock;
   readonly stallClock: StallSource;
   readonly random: Random;
   readonly logger: Logger;
-  readonly advisor?: Advisor;
   readonly routerReports?: Pick<RouterReports, "subscribe" | "routerIds">;
   /** For tests and the simulator: an exception in a pass stops the leader instead of discarding that pass's changes. */
   readonly strict: boolean;

@@ -8,9 +8,10 @@ import { LEVEL } from "../../../proto/model/levels.ts";
 import { isMigrated } from "../../../proto/model/migrated.ts";
 import type { LeaderLocator } from "./locator.ts";
 import { migrateAsLeader } from "../../lifecycle/migrations/on-leader.ts";
-import { LeaderServices, type LeaderServicesOptions } from "./services.ts";
+import { LeaderServices } from "./services.ts";
 import type { ManagerNetwork } from "../../mechanisms/peers/network.ts";
 import type { ReplicatedLog } from "../../persistence/replication/replicated-log.ts";
+import type { LeaderServicesOptions } from "./options.ts";
 
 /** Timeout for connecting to a joining manager. */
 const PROBE_MS = 3_000;

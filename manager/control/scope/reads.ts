@@ -4,7 +4,6 @@
 import type { ActiveAlert } from "../../../proto/gen/alerts.ts";
 import type { RefRequest } from "../../../proto/gen/control.ts";
 import type { Figures } from "../../../proto/gen/figures.ts";
-import type { Check } from "../../features/alerts/detect.ts";
 import type { ClusterControl } from "../../mechanisms/calls/cluster-control.ts";
 import { type ControlDeps, createControl } from "../create-control.ts";
 import { findNetwork } from "../../lifecycle/networks/networks.ts";
@@ -17,6 +16,7 @@ import type { Scope } from "../../lifecycle/users/scope/scope.ts";
 import { scopedStore, scopedView } from "../../lifecycle/users/scope/scoped-view.ts";
 import { scopedChanges } from "./watch.ts";
 import { scopedOperations } from "./operations.ts";
+import type { AlertCheck } from "../../mechanisms/registration/alert-check.ts";
 
 export function scopedReads(whole: ClusterControl, deps: ControlDeps, scope: Scope): ClusterControl {
   const store = scopedStore(deps.store, scope);
@@ -26,6 +26,7 @@ export function scopedReads(whole: ClusterControl, deps: ControlDeps, scope: Sco
     ...scoped,
     getQuotaUse: whole.getQuotaUse,
     why: whole.why,
+    checkImages: whole.checkImages,
     watch: (request, context) => watch({ ...deps, select: scopedChanges(scope, request) }, request, context),
     async getNetwork(request, context) {
       const network = findNetwork(view, request.ref);
@@ -92,7 +93,7 @@ export function scopedSubject(scope: Scope, { ref }: RefRequest): RefRequest {
 
 function seesAlert({ scope, view }: { readonly scope: Scope; readonly view: ReadTx }, alert: ActiveAlert): boolean {
   const { objectId: id, objectType } = alert;
-  const rules: Readonly<Record<Check["objectType"], () => boolean>> = {
+  const rules: Readonly<Record<AlertCheck["objectType"], () => boolean>> = {
     cluster: () => true,
     node: () => true,
     destination: () => true,
@@ -103,5 +104,5 @@ function seesAlert({ scope, view }: { readonly scope: Scope; readonly view: Read
     stack: () => scope.hasStack(id),
     volume: () => scope.seesVolume(id),
   };
-  return rules[objectType as Check["objectType"]]();
+  return rules[objectType as AlertCheck["objectType"]]();
 }

@@ -8,7 +8,9 @@ import { type NewId, type Pass, visit } from "../../passes/pass.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 import { WakeTimes } from "../../passes/wake-times.ts";
-import { CHECKS, type Check, affectedObjects, alertReason, allSubjects } from "./detect.ts";
+import type { AlertCheck } from "../../mechanisms/registration/alert-check.ts";
+import { affectedObjects, subjectsOf } from "./subjects.ts";
+import { alertReason } from "./reason.ts";
 
 /** A condition that recurs within this time belongs to the same incident. */
 const RESOLVE_DELAY_MS = 60_000;
@@ -17,18 +19,23 @@ export class AlertPass implements Pass {
   readonly name = "alerts";
   readonly carriesOn = true;
   readonly #newId: NewId;
+  readonly #checks: readonly AlertCheck[];
   /** Keys have the form "<check index>/<object id>". */
   readonly #dirty = new Set<string>();
   readonly #wakes = new WakeTimes();
   readonly #healthySince = new Map<string, UnixMs>();
   #isOn = false;
 
-  constructor(newId: NewId) {
+  constructor(newId: NewId, checks: readonly AlertCheck[]) {
+    this.#checks = checks;
     this.#newId = newId;
   }
 
   observe(event: StoreEvent): void {
-    if (this.#isOn) for (const object of affectedObjects(event)) this.#mark(object);
+    if (!this.#isOn) return;
+    for (const object of affectedObjects(event)) this.#mark(object);
+    for (const { affectedBy, objectType } of this.#checks)
+      for (const id of affectedBy?.(event) ?? []) this.#mark({ type: objectType, id });
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
@@ -39,7 +46,7 @@ export class AlertPass implements Pass {
     this.#wakes.moveDue(now, this.#dirty);
     const isDone = visit(tx, this.#dirty, (key) => {
       const [, position, id = ""] = /^(\d+)\/(.*)$/s.exec(key) ?? [];
-      const check = CHECKS[Number(position)];
+      const check = this.#checks[Number(position)];
       if (check !== undefined && !this.#evaluate(tx, { check, id, key }, { now, limit })) return "full";
       return check?.event === "crash-loop" ? tx.tasks.byService(id).length : 1;
     });
@@ -47,19 +54,20 @@ export class AlertPass implements Pass {
   }
 
   #mark({ id, type }: { readonly type: string; readonly id: string }): void {
-    for (const [position, check] of CHECKS.entries())
+    for (const [position, check] of this.#checks.entries())
       if (check.objectType === type) this.#dirty.add(`${position}/${id}`);
   }
 
   #markAll(view: ReadTx): void {
-    for (const [type, ids] of Object.entries(allSubjects(view))) for (const id of ids) this.#mark({ type, id });
+    for (const [position, check] of this.#checks.entries())
+      for (const id of subjectsOf(view, check)) this.#dirty.add(`${position}/${id}`);
     for (const alert of view.alerts.all()) this.#mark({ type: alert.objectType, id: alert.objectId });
   }
 
   /** Returns false if the transaction is full. */
   #evaluate(
     tx: WriteTx,
-    { check, id, key }: { readonly check: Check; readonly id: string; readonly key: string },
+    { check, id, key }: { readonly check: AlertCheck; readonly id: string; readonly key: string },
     { limit, now }: { readonly now: UnixMs; readonly limit: number },
   ): boolean {
     const { event, everyMs, objectType } = check;

@@ -14,13 +14,13 @@ import { WorkerLoop } from "../../persistence/store/worker-loop.ts";
 import { routersBody } from "./message.ts";
 import type { SenderOptions } from "./sender.ts";
 
-interface Deps extends Omit<SenderOptions, "post"> {
+export interface AnnounceRoutersDeps extends Omit<SenderOptions, "post"> {
   readonly routers: Pick<RouterReports, "subscribe"> & Pick<RouterStates, "statuses">;
 }
 
 const EVERY_MS = 2_000;
 
-export function announceRouters(deps: Deps, signal: AbortSignal): Promise<void> {
+export function announceRouters(deps: AnnounceRoutersDeps, signal: AbortSignal): Promise<void> {
   const { clock, logger, routers, store } = deps;
   const health = new HealthyRouters(clock);
   const loop = new WorkerLoop(deps);
@@ -56,7 +56,7 @@ export function announceRouters(deps: Deps, signal: AbortSignal): Promise<void> 
 
 /** Replaces an undelivered list, so that a receiver that comes back does not apply outdated ones. */
 function queue(
-  { random, store }: Deps,
+  { random, store }: AnnounceRoutersDeps,
   webhookId: string,
   { digest, healthy }: { readonly digest: string; readonly healthy: readonly HealthyRouter[] },
 ): Promise<void> {

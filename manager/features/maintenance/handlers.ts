@@ -9,19 +9,19 @@ import {
 } from "../../../proto/gen/maintenance.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { maintenanceOf, STOP_REQUESTED } from "../../../proto/model/maintenance/state.ts";
-import type { ControlDeps } from "../../control/create-control.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 import { setMaintenance } from "./run.ts";
 import { finishUpgrade, leftOutWarnings } from "./upgrade/finish.ts";
 import { requestRollback } from "./upgrade/rollback.ts";
 import { startUpgrade } from "./upgrade/start.ts";
+import type { ClusterControl } from "../../mechanisms/calls/cluster-control.ts";
 
 export function maintenanceHandlers(
   store: Store,
   random: Random,
   leaderId: string,
-): NonNullable<ControlDeps["maintenance"]> {
+): Pick<ClusterControl, "startUpgrade" | "endMaintenance" | "getMaintenance"> {
   return {
     startUpgrade: (request) => store.update((tx) => startUpgrade(tx, request, { id: newId(random), leaderId })),
     endMaintenance: (request) => store.update((tx) => end(tx, request)),

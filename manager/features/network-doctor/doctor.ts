@@ -9,8 +9,6 @@ import { Semaphore } from "../../../proto/base/semaphore.ts";
 import { DoctorFinding_Severity, type DoctorNode, type NetworkDoctorResponse } from "../../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { HeardNode, HostProbe, PathProbe, ProbeReady, ProbedPeer } from "../../../proto/gen/streams.ts";
-import { humanDuration } from "../../../proto/base/units.ts";
-import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { isBehindNat } from "../../../proto/model/network/nat.ts";
 import { DOCTOR_PATHS_MAX } from "../../../proto/model/network/path-check.ts";
@@ -34,12 +32,15 @@ import { type TunnelDeps, tunnelStatus } from "../../lifecycle/networks/tunnel.t
 import type { MemberInfo } from "../../lifecycle/nodes/members.ts";
 import { compareText } from "../../../proto/base/text.ts";
 import { imageServersToProbe } from "./image-servers.ts";
+import type { TermState } from "../../mechanisms/registration/term-state.ts";
+import { LatestDiagnosis } from "../../lifecycle/nodes/latest-diagnosis.ts";
 
 export interface DoctorDeps extends TunnelDeps {
   readonly store: Store;
   readonly streams: TaskStreams;
   readonly clock: Clock;
   readonly random: Random;
+  readonly termState: TermState;
   readonly members: () => readonly MemberInfo[];
   /** Absent if image sharing between nodes is disabled. */
   readonly imageGates?: ImageServers;
@@ -51,8 +52,6 @@ const PATH_MS_MAX = 5_000;
 const PROBE_CONCURRENCY = 8;
 /** Maximum unresponsive hosts that the other nodes probe. */
 const UNRESPONSIVE_PROBED_MAX = 16;
-/** How long the result of a run appears as a warning. */
-const WARNING_TTL_MS = 3_600_000;
 
 /** A node's measurements while they are being collected. */
 interface NodeProgress extends MeasuredNode {
@@ -66,37 +65,25 @@ interface NodeProgress extends MeasuredNode {
   link?: DoctorLink;
 }
 
+/** A leader allows one run at a time. */
+class Runs {
+  readonly turn = new Semaphore(1);
+}
+
 export class NetworkDoctor {
   readonly #deps: DoctorDeps;
-  /** Allows one run at a time. */
-  readonly #turn = new Semaphore(1);
-  #latest: { readonly atMs: number; readonly problems: number } | undefined;
 
   constructor(deps: DoctorDeps) {
     this.#deps = deps;
   }
 
-  /** Returns a warning for node listings if a recent run found problems. */
-  warnings(): readonly WarningText[] {
-    if (this.#latest === undefined) return [];
-    const { atMs, problems } = this.#latest;
-    const ageMs = this.#deps.clock.now() - atMs;
-    if (problems === 0 || ageMs > WARNING_TTL_MS) return [];
-    const count = problems === 1 ? "a problem" : `${problems} problems`;
-    return [
-      asWarning(
-        "network-trouble",
-        `"tsswarm network doctor" found ${count} between the nodes ${humanDuration(ageMs).toLowerCase()} ago`,
-      ),
-    ];
-  }
-
   async examine(signal: AbortSignal): Promise<NetworkDoctorResponse> {
-    return this.#turn.run(async () => {
+    const { clock, termState } = this.#deps;
+    return termState.of(Runs).turn.run(async () => {
       const sheets = await this.#measure(signal);
       const answer = this.#answer(sheets);
       const problems = answer.findings.filter(({ severity }) => severity === DoctorFinding_Severity.PROBLEM).length;
-      this.#latest = { atMs: this.#deps.clock.now(), problems };
+      termState.of(LatestDiagnosis).record({ atMs: clock.now(), problems });
       return answer;
     }, signal);
   }

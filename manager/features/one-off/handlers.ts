@@ -20,13 +20,14 @@ import { authorOf } from "../../mechanisms/calls/author.ts";
 import { checkAgainstCluster } from "../../lifecycle/services/prepare.ts";
 import { type ServiceDeps, findService } from "../../lifecycle/services/services.ts";
 import { validateServiceSpec } from "../../mechanisms/validation/service.ts";
-import type { RunLeases } from "./leases.ts";
 import { checkCopyChosen, runMounts } from "./mounts.ts";
 import { oneOffSpec } from "./spec.ts";
+import type { TermState } from "../../mechanisms/registration/term-state.ts";
+import { keepAlive } from "./keep-alive.ts";
 
 export interface RunDeps extends ServiceDeps {
   readonly clock: Clock;
-  readonly runLeases?: RunLeases;
+  readonly termState: TermState;
   /** Adds the restrictions of the caller. */
   readonly confineRun?: (spec: ServiceSpec) => ServiceSpec | undefined;
 }
@@ -77,7 +78,7 @@ function checkRunnable(view: ReadTx, { id, spec }: NormalizedService): void {
 }
 
 export async function* watchRun(
-  { clock, runLeases, store }: RunDeps,
+  { clock, store, termState }: RunDeps,
   { ref: id }: RefRequest,
   { signal }: CallContext,
 ): AsyncGenerator<RunStatus, void, undefined> {
@@ -86,7 +87,7 @@ export async function* watchRun(
     if (events.some(({ kind, object }) => (kind === "task" ? object.serviceId : object.id) === id)) changed.raise();
   });
   const endMs = clock.monotonicMs() + WATCH_MS;
-  const shortenLease = runLeases?.renew(id);
+  const onClosed = keepAlive({ clock, store, termState }, id);
   try {
     while (clock.monotonicMs() < endMs) {
       const job = liveService(store.view(), id);
@@ -98,6 +99,6 @@ export async function* watchRun(
     }
   } finally {
     unsubscribe();
-    if (clock.monotonicMs() < endMs) shortenLease?.();
+    if (clock.monotonicMs() < endMs) onClosed();
   }
 }

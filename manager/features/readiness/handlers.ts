@@ -5,24 +5,33 @@ import { Semaphore } from "../../../proto/base/semaphore.ts";
 import { truncate } from "../../../proto/base/text.ts";
 import type { Risk, SetMonitoringRequest } from "../../../proto/gen/readiness.ts";
 import { checkEndpoint } from "../../../proto/model/monitoring/webhook.ts";
-import type { ControlDeps } from "../../control/create-control.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";
 import { type CheckDeps, findRisks, isGone } from "./check.ts";
 import { changeCheck, heartbeatProblem, isAccepted, storedCheck } from "./stored.ts";
+import type { TermState } from "../../mechanisms/registration/term-state.ts";
+import type { ClusterControl } from "../../mechanisms/calls/cluster-control.ts";
 
 const ACCEPTED_MAX = 200;
 
-export function readinessHandlers(deps: CheckDeps): NonNullable<ControlDeps["readiness"]> {
+/** A leader runs one requested check at a time, and remembers its risks so that they can be accepted without another. */
+class RequestedChecks {
+  readonly turn = new Semaphore(1);
+  latest: readonly Risk[] = [];
+}
+
+export function readinessHandlers(
+  deps: CheckDeps & { readonly termState: TermState },
+): Pick<ClusterControl, "checkCluster" | "acceptRisk" | "setMonitoring"> {
   const { store } = deps;
-  const turn = new Semaphore(1);
-  let latest: readonly Risk[] = [];
+  const checks = deps.termState.of(RequestedChecks);
   const check = async (signal: AbortSignal): Promise<readonly Risk[]> => {
-    latest = await turn.run(() => findRisks(deps, signal), signal);
-    return latest;
+    checks.latest = await checks.turn.run(() => findRisks(deps, signal), signal);
+    return checks.latest;
   };
   const isUnknown = (id: string): boolean =>
-    !isAccepted(store.view(), id) && ![...latest, ...storedCheck(store.view()).risks].some((risk) => risk.id === id);
+    !isAccepted(store.view(), id) &&
+    ![...checks.latest, ...storedCheck(store.view()).risks].some((risk) => risk.id === id);
   return {
     checkCluster: async ({ acceptedOnly }, { signal }) => {
       const risks = acceptedOnly ? [] : await check(signal);

@@ -9,7 +9,7 @@ import type { Store } from "../../persistence/store/store.ts";
 import { WorkerLoop } from "../../persistence/store/worker-loop.ts";
 import { changeCheck, storedCheck } from "./stored.ts";
 
-interface HeartbeatDeps {
+export interface HeartbeatDeps {
   readonly store: Store;
   readonly clock: Clock;
   readonly logger: Logger;

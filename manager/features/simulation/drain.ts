@@ -21,6 +21,7 @@ import { strandedWarnings } from "../../lifecycle/nodes/stranded.ts";
 import { planDrainMoves, plannedVolumes, stuckVolumes } from "../../lifecycle/volumes/plan-moves.ts";
 import { plannedTasks } from "./planned-tasks.ts";
 import { checkNumber } from "../../mechanisms/validation/fields.ts";
+import { type SimulationDeps, simulateDrain } from "./dry-run.ts";
 
 const WARNINGS_MAX = 200;
 
@@ -30,11 +31,9 @@ export interface DrainOutcome {
   readonly moves: readonly NormalizedVolumeMove[];
 }
 
-export interface PlanDrainDeps extends NodeQueryDeps {
+export interface PlanDrainDeps extends NodeQueryDeps, SimulationDeps {
   readonly store: Store;
   readonly members: () => readonly MemberInfo[];
-  /** Simulates storing these nodes. */
-  readonly playOutDrain?: (nodes: readonly NormalizedNode[], signal: AbortSignal) => Promise<DrainOutcome>;
 }
 
 /** Throws NotFound for an unknown node. */
@@ -43,7 +42,7 @@ export async function planDrain(
   { force, moveVolumes = false, refs, warningsOnly }: PlanDrainRequest,
   { signal }: CallContext,
 ): Promise<PlanServiceResponse> {
-  const { playOutDrain, store } = deps;
+  const { store } = deps;
   checkNumber({ path: "the number of nodes", value: refs.length }, { min: 1, max: DRAINED_NODES_MAX });
   const view = store.view();
   const nodes = [...new Set(refs.map((ref) => findNode(view, ref)))];
@@ -60,7 +59,7 @@ export async function planDrain(
   // Only a request for warnings gets these, because a full plan shows the stranded tasks in its rows.
   if (warningsOnly && !moveVolumes)
     warnings.push(...strandedWarnings(view, new Map(drained.map((node) => [node.id, node])), deps.clock.now()));
-  if (warningsOnly || playOutDrain === undefined)
+  if (warningsOnly)
     return {
       differences: [],
       tasks: [],
@@ -75,7 +74,7 @@ export async function planDrain(
         wantsToRun(desiredState) && status.state >= TaskState.ASSIGNED && !isTerminal(status.state),
     );
   const slots = new Set(present.map(slotKey));
-  const outcome = await playOutDrain(drained, signal);
+  const outcome = await simulateDrain({ ...deps, view }, drained, signal);
   const future = outcome.tasks.filter((task) => slots.has(slotKey(task)));
   const flags = `${force ? " --force" : ""}${moveVolumes ? " --move-volumes" : ""}`;
   const differences = nodes.map((node) => `~ node ${nodeName(node)}: drain${flags}`);

@@ -15,19 +15,24 @@ import { drainMovesVolumes, isMoveActive } from "../../../proto/model/volume/mov
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import type { DrainOutcome } from "./drain.ts";
 import { finishVolumeJobs } from "./dry-run-jobs.ts";
-import { leaderPasses } from "../../app/leader/reconcile-loop.ts";
 import { PassRunner } from "../../passes/pass-runner.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import { KIND_NAMES, type Kind, type Objects } from "../../persistence/store/kinds.ts";
 import { Tables } from "../../persistence/store/tables.ts";
 import { Transactions } from "../../persistence/store/transaction.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
+import type { NewId, Pass } from "../../passes/pass.ts";
 
-export interface DryRunOptions {
-  readonly view: ReadTx;
+export interface SimulationDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** Creates the passes of all features. */
+  readonly leaderPasses: (newId: NewId) => readonly Pass[];
+}
+
+export interface DryRunOptions extends SimulationDeps {
+  readonly view: ReadTx;
   /** Defaults to the current time. */
   readonly startAtMs?: UnixMs;
 }
@@ -101,7 +106,7 @@ export class Simulation {
   readonly #tables = new Tables();
   readonly view: ReadTx = { ...this.#tables.reads, version: 0 };
   readonly #transactions = new Transactions(this.#tables);
-  readonly #passes: ReturnType<typeof leaderPasses>;
+  readonly #passes: readonly Pass[];
   readonly #runner: PassRunner;
   /** The services whose agents are simulated. */
   readonly #serviceIds: ReadonlySet<string>;
@@ -118,10 +123,10 @@ export class Simulation {
     // skipped.
     const skipped = faults?.skippedPasses ?? ["failover"];
     // Passes such as that for backups always have a next run, so with them the simulation would never come to rest.
-    this.#passes = leaderPasses(() => newId(random)).filter(
-      ({ name }) => !["backups", "restore tests", "expiry", "expired data", ...skipped].includes(name),
-    );
-    this.#runner = new PassRunner({ passes: this.#passes, logger, strict: true });
+    this.#passes = options
+      .leaderPasses(() => newId(random))
+      .filter(({ name }) => !["backups", "restore tests", "expiry", "expired data", ...skipped].includes(name));
+    this.#runner = new PassRunner({ passes: this.#passes, logger: logger.child("simulation"), strict: true });
   }
 
   #desiredTasks(): readonly NormalizedTask[] {

@@ -3,7 +3,7 @@
 
 import { type WarningText, asWarning, labeled } from "../../../proto/base/warning.ts";
 import type { PlanServiceRequest, PlanServiceResponse } from "../../../proto/gen/control.ts";
-import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { specDifferences } from "../../../proto/model/service/spec-diff.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
@@ -14,10 +14,9 @@ import { withNetworkNames } from "../../lifecycle/services/networks.ts";
 import { type ServiceDeps, type WrittenService, createWrite, findService } from "../../lifecycle/services/services.ts";
 import { updateWrite } from "../../lifecycle/services/update-service.ts";
 import { plannedTasks } from "./planned-tasks.ts";
+import { type SimulationDeps, simulateService } from "./dry-run.ts";
 
-export interface PlanDeps extends ServiceDeps {
-  /** Simulates the change, assuming no failures, and returns the service's resulting desired tasks. */
-  readonly playOut: (service: NormalizedService, signal: AbortSignal) => Promise<readonly NormalizedTask[]>;
+export interface PlanDeps extends ServiceDeps, SimulationDeps {
   /** Throws if the caller may not make the change. */
   readonly admitPlan?: (tx: WriteTx) => void;
 }
@@ -45,7 +44,8 @@ export async function planService(
   const showsPromotion = request.canary !== undefined && request.trafficCanary === undefined;
   const after = showsPromotion ? dryRun({ ...request, canary: undefined }).service : service;
   const present = before === undefined ? [] : desiredTasks(view.tasks.byService(before.id));
-  const future = after === before ? present : await deps.playOut(after, context.signal);
+  const future =
+    after === before ? present : await simulateService({ ...deps, view: deps.store.view() }, after, context.signal);
   return {
     differences: [...specDifferences(withNetworkNames(view, before?.spec), withNetworkNames(view, after.spec))],
     tasks: plannedTasks({ present, future }, (task) => volumeErrorOf(task) !== undefined),

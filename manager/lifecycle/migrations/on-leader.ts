@@ -17,7 +17,7 @@ const RETRY_MS = 50;
 const POLL_MS = 1_000;
 const FAILED_RETRY_MS = 60_000;
 
-interface MigrateDeps {
+export interface MigrateDeps {
   readonly store: Store;
   readonly log: Pick<GroupLog, "readBarrier">;
   readonly clock: Clock;

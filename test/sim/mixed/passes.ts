@@ -1,6 +1,6 @@
 // Counts the runs in which each of the leader's passes changed something, so that a pass without work fails the workload.
 
-import { leaderPasses } from "../../../manager/app/leader/reconcile-loop.ts";
+import { leaderPasses } from "../../../manager/features/catalog.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 
 export class PassCounter {

@@ -6,7 +6,7 @@ import { networkMetadataJson } from "../../../deploy/docker/json/network.ts";
 import { createControl } from "../../../manager/control/create-control.ts";
 import { authoredStore, withAuthors } from "../../../manager/mechanisms/calls/authors.ts";
 import type { HistoryStore, HistoryStoreOptions } from "../../../manager/features/history/history-store.ts";
-import { leaderPasses } from "../../../manager/app/leader/reconcile-loop.ts";
+import { leaderPasses } from "../../../manager/features/catalog.ts";
 import { PassRunner } from "../../../manager/passes/pass-runner.ts";
 import { createHistoryQueries } from "../../../manager/control/history/handlers.ts";
 import { Store } from "../../../manager/persistence/store/store.ts";
@@ -24,7 +24,7 @@ import { openTestHistory } from "../../support/manager/history.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
 import type { ApiCall } from "../../support/cli/scripted-api.ts";
 import { type CommandOutcome, type CommandSetup, runCommand } from "../../support/cli/run-command.ts";
-import { OPERATIONS } from "../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../support/clusters/leader-defaults.ts";
 
 const STEP_MS = 1_000;
 /** The same interval as a manager's history writer. */
@@ -56,12 +56,11 @@ export class FastCluster {
     this.historyStore = historyStore;
     this.#time = time;
     const control = createControl({
-      operations: OPERATIONS,
+      ...leaderDefaults(),
       store: authoredStore(store, "m1"),
       clock,
       random: this.random,
       members: () => [],
-      playOut: () => Promise.resolve([]),
       rotateTokens: (rootCa) => rootCa,
       streams: { connect: () => assert.fail("no stream is wanted here") },
     });

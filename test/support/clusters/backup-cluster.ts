@@ -27,8 +27,8 @@ import { EpochCluster } from "./epoch-cluster.ts";
 import { ManualClock } from "../time/manual-clock.ts";
 import { LOCAL, clientOf } from "./network-control.ts";
 import { type CommandOutcome, runCommand } from "../cli/run-command.ts";
-import { OPERATIONS } from "../../../manager/app/leader/operations.ts";
 import type { StallClock } from "../../../manager/operations/stall-clock.ts";
+import { leaderDefaults } from "./leader-defaults.ts";
 
 const ROUNDS_MAX = 2_000;
 
@@ -44,7 +44,6 @@ export class BackupCluster extends EpochCluster {
   isIndexSound = true;
   reportsCreation = true;
   whilePruning: ((signal: AbortSignal) => Promise<void>) | undefined;
-  readonly #repositoryActivity = new RepositoryActivity();
   readonly #clock = new ManualClock(this.nowMs);
   readonly #random = seededRandom(7);
   #term = new AbortController();
@@ -63,14 +62,12 @@ export class BackupCluster extends EpochCluster {
 
   get deps(): ControlDeps {
     return {
-      operations: OPERATIONS,
+      ...leaderDefaults(this.termState),
       store: this.store,
       clock: this.#clock,
       random: this.#random,
       repositories: this.#repositories,
-      repositoryActivity: this.#repositoryActivity,
       members: () => [],
-      playOut: () => Promise.resolve([]),
       rotateTokens: (rootCa) => rootCa,
       streams: { connect: () => assert.fail("no stream is wanted here") },
     };
@@ -91,7 +88,7 @@ export class BackupCluster extends EpochCluster {
     this.#term = new AbortController();
     void new BackupWorker({
       ...this.deps,
-      repositoryActivity: this.#repositoryActivity,
+      repositoryActivity: this.termState.of(RepositoryActivity),
       repositories: this.#repositories,
       nodeId: "a",
     }).run(this.#term.signal);

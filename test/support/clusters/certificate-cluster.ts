@@ -20,7 +20,7 @@ import { normalizeService } from "../../../proto/model/objects.ts";
 import type { NormalizedCertificate } from "../../../proto/model/routes/certificates.ts";
 import { memoryStore, webSpec } from "../manager/cluster-state.ts";
 import { LOCAL } from "./network-control.ts";
-import { OPERATIONS } from "../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "./leader-defaults.ts";
 
 export const HOST = "shop.example.com";
 
@@ -37,12 +37,11 @@ export class CertificateCluster {
   constructor(clock: Clock, store: Store = memoryStore(clock)) {
     [this.#clock, this.store] = [clock, store];
     this.control = createControl({
-      operations: OPERATIONS,
+      ...leaderDefaults(),
       store,
       clock,
       random: seededRandom(8),
       members: () => [],
-      playOut: () => Promise.resolve([]),
       rotateTokens: (rootCa) => rootCa,
       streams: { connect: () => assert.fail("no stream is wanted here") },
     });

@@ -6,7 +6,7 @@ import { Advisor } from "../../../manager/features/autoscale/advisor.ts";
 import type { NodeReports } from "../../../manager/lifecycle/stacks/unreachable.ts";
 import type { RouterStates } from "../../../manager/mechanisms/routing/list.ts";
 import { PassRunner } from "../../../manager/passes/pass-runner.ts";
-import { leaderPasses } from "../../../manager/app/leader/reconcile-loop.ts";
+import { leaderPasses } from "../../../manager/features/catalog.ts";
 import { allocateSubnets, poolsOf } from "../../../manager/mechanisms/addresses/subnets.ts";
 import { CanaryObserver } from "../../../manager/mechanisms/orchestrator/canary/observer.ts";
 import type { OpenRequests } from "../../../manager/mechanisms/orchestrator/open-requests.ts";
@@ -41,6 +41,7 @@ import { withStatus } from "../../../proto/model/task/times.ts";
 import { allCreateEvents } from "../create-events.ts";
 import { checkClusterInvariants } from "./cluster-invariants.ts";
 import { FakeProposer } from "../manager/fake-proposer.ts";
+import { TermState } from "../../../manager/mechanisms/registration/term-state.ts";
 
 /** The cluster counts as settled if its next scheduled work is further away than this. */
 const REST_MS = 2 * 86_400_000;
@@ -74,7 +75,7 @@ export class FakeCluster {
   readonly reports: NodeReports = { programPorts: () => this.programPorts, routers: () => this.routers };
   canaries: CanaryObserver = new CanaryObserver();
   /** The current leader's. It has no samples unless a test supplies them. */
-  advisor: Advisor = new Advisor();
+  termState: TermState = new TermState();
   /** For the next leader. Without it, a scale-down waits for no router. */
   openRequests: OpenRequests | undefined;
   /** The current leader's. */
@@ -90,6 +91,10 @@ export class FakeCluster {
     this.store.subscribe((commit) => this.#runner.observe(commit.events));
   }
 
+  get advisor(): Advisor {
+    return this.termState.of(Advisor);
+  }
+
   get view(): ReadTx {
     return this.store.view();
   }
@@ -97,7 +102,7 @@ export class FakeCluster {
   /** Switches to a new leader with no in-memory state. */
   newLeader(stallClock: StallClock = new StallClock()): void {
     this.stallClock = stallClock;
-    this.advisor = new Advisor();
+    this.termState = new TermState();
     this.canaries = new CanaryObserver();
     this.#runner = this.#makeRunner();
     this.#runner.observe(allCreateEvents(this.view));
@@ -290,7 +295,7 @@ export class FakeCluster {
   #makeRunner(): PassRunner {
     const passes = leaderPasses(() => `task${String((this.#ids += 1)).padStart(21, "0")}`, undefined, {
       canaries: this.canaries,
-      advisor: this.advisor,
+      termState: this.termState,
       openRequests: this.openRequests,
       ...this.reports,
     });

@@ -22,7 +22,7 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { CallOptions, Client } from "../../../proto/rpc/methods.ts";
 import { addCluster, addNode, memoryStore, webSpec } from "../manager/cluster-state.ts";
 import { ManualClock } from "../time/manual-clock.ts";
-import { OPERATIONS } from "../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "./leader-defaults.ts";
 
 export const LOCAL: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 
@@ -54,12 +54,11 @@ export async function set(): Promise<{ readonly store: Store; readonly control: 
     for (const network of missingNetworks(tx, () => `builtin${(ids += 1)}`)) tx.networks.create(network);
   });
   const control = createControl({
-    operations: OPERATIONS,
+    ...leaderDefaults(),
     store,
     clock,
     random: seededRandom(5),
     members: () => [],
-    playOut: () => Promise.resolve([]),
     rotateTokens: (rootCa) => rootCa,
     streams: { connect: () => assert.fail("no stream is wanted here") },
   });

@@ -7,7 +7,6 @@ import type { ClusterControl } from "../../../manager/mechanisms/calls/cluster-c
 import { createControl } from "../../../manager/control/create-control.ts";
 import { findService } from "../../../manager/lifecycle/services/services.ts";
 import { findDeployment } from "../../../manager/lifecycle/stacks/requests/watch.ts";
-import { checkAvailable } from "../../../manager/lifecycle/stacks/available.ts";
 import type { RouterStates } from "../../../manager/mechanisms/routing/list.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
@@ -22,7 +21,7 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 import { LOCAL, clientOf } from "./network-control.ts";
-import { OPERATIONS } from "../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "./leader-defaults.ts";
 
 const ROUNDS_MAX = 5_000;
 
@@ -38,13 +37,12 @@ export class StackCluster {
   /** The plugins that each node lists on request. Undefined stands for a node that is too old to list them. */
   readonly drivers: Map<string, readonly string[] | undefined> = new Map();
   readonly control: ClusterControl = createControl({
-    operations: OPERATIONS,
+    ...leaderDefaults(),
     store: this.fake.store,
     clock: systemClock,
     random: seededRandom(1),
     members: () => [],
-    playOut: () => Promise.resolve([]),
-    checkAvailable: (draft) => checkAvailable(draft, this.fake.reports, this.fake.nowMs),
+    reports: this.fake.reports,
     routers: this.#routers(),
     rotateTokens: (rootCa) => rootCa,
     streams: {

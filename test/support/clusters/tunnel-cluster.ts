@@ -20,7 +20,7 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { addCluster, addNode, memoryStore } from "../manager/cluster-state.ts";
 import { ManualClock, settled } from "../time/manual-clock.ts";
 import { LOCAL } from "./network-control.ts";
-import { OPERATIONS } from "../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "./leader-defaults.ts";
 
 export interface Agent {
   readonly table: NetworkTableCopy;
@@ -46,13 +46,12 @@ export class TunnelCluster {
     this.#newDispatcher = () => new Dispatcher({ store, clock, random, logger: silentLogger, streams, hosts });
     this.dispatcher = this.#newDispatcher();
     this.control = createControl({
-      operations: OPERATIONS,
+      ...leaderDefaults(),
       store,
       clock,
       random,
       streams,
       members: () => [],
-      playOut: () => Promise.resolve([]),
       rotateTokens: (rootCa) => rootCa,
       tunnelOf: (nodeId) => this.dispatcher.tunnelOf(nodeId),
     });

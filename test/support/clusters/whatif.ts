@@ -6,6 +6,7 @@ import { systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import type { FakeCluster } from "./fake-cluster.ts";
+import { leaderPasses } from "../../../manager/features/catalog.ts";
 
 /** By default there are no managers, routers, local images or stats. */
 export function whatIfDeps(cluster: Pick<FakeCluster, "nowMs" | "view">, more: Partial<WhatIfDeps> = {}): WhatIfDeps {
@@ -14,6 +15,7 @@ export function whatIfDeps(cluster: Pick<FakeCluster, "nowMs" | "view">, more: P
     clock: { ...systemClock, now: () => cluster.nowMs },
     random: seededRandom(1),
     logger: silentLogger,
+    leaderPasses,
     members: () => [],
     routerIds: () => [],
     isRelay: () => false,

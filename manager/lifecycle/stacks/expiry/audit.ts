@@ -6,12 +6,16 @@ import { hasExpired, printLifetime } from "../../../../proto/model/service/expir
 import { splitAuthor } from "../../../../proto/model/users/user.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { Store } from "../../../persistence/store/store.ts";
+import { aborted } from "../../../../proto/base/abort.ts";
 
 export type Audit = (entry: Pick<AuditEntry, "user" | "action" | "target" | "detail">) => void;
 
-/** Returns the function that stops it. */
-export function auditExpiries(store: Store, audit: Audit | undefined): () => void {
-  return store.subscribe(({ author, events }) => {
+/** Resolves when the signal aborts. */
+export async function auditExpiries(
+  { audit, store }: { readonly store: Store; readonly audit?: Audit | undefined },
+  signal: AbortSignal,
+): Promise<void> {
+  const unsubscribe = store.subscribe(({ author, events }) => {
     for (const event of events) {
       if (event.kind !== "expiration") continue;
       const detail = detailOf(event);
@@ -19,6 +23,8 @@ export function auditExpiries(store: Store, audit: Audit | undefined): () => voi
       if (detail !== undefined) audit?.({ action: "expiry", user, target: `stack ${event.object.stack}`, detail });
     }
   });
+  await aborted(signal);
+  unsubscribe();
 }
 
 function detailOf({ action, object, old }: StoreEvent & { readonly kind: "expiration" }): string | undefined {

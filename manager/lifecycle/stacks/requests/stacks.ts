@@ -56,6 +56,8 @@ import { plannedExpiry } from "../plan/expiry.ts";
 import { hasExpired } from "../../../../proto/model/service/expiry.ts";
 import { limitedUser } from "../../../../proto/model/users/permissions.ts";
 import { isOneOff } from "../../../../proto/model/service/one-off.ts";
+import type { NodeReports } from "../unreachable.ts";
+import { checkAvailable } from "../available.ts";
 
 export interface StackDeps extends ServiceDeps, NodeQueryDeps {
   /**
@@ -63,8 +65,7 @@ export interface StackDeps extends ServiceDeps, NodeQueryDeps {
    */
   readonly admitStack?: (view: ReadTx, draft: Draft) => void;
   readonly needsUserns?: NeedsUserns;
-  /** Throws if the deploy is sure to fail for a service that is already unavailable. */
-  readonly checkAvailable?: (draft: Draft) => void;
+  readonly reports: NodeReports;
 }
 
 const TIMEOUT_MAX_MS = 30 * 86_400_000;
@@ -123,7 +124,7 @@ export async function* deployStack(
     // A dry run skips this check, so that it shows the differences even for a stack that is down. With `requireIdle`,
     // the client is about to do something irreversible before the deploy, and must learn now that the deploy would
     // fail.
-    if (!dryRun || options.requireIdle === true) deps.checkAvailable?.(draft);
+    if (!dryRun || options.requireIdle === true) checkAvailable(draft, deps.reports, deps.clock.now());
     // A deployer may use no volume plugin, and should get that error from `admitStack` instead of one about a missing
     // driver.
     if (deps.admitStack === undefined) await checkVolumeDrivers(deps, draft, context.signal);

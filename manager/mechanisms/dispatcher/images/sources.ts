@@ -45,7 +45,7 @@ export class ImageSources {
   readonly handlers: Pick<Handlers<ImageSourcesService>, SharingCall>;
   readonly locations: ImageLocations;
   readonly #store: Store;
-  readonly #onChange: ((nodeId: string) => void) | undefined;
+  readonly #listeners: ((nodeId: string) => void)[] = [];
   readonly #inventories = new ImageInventories();
   readonly #directory = new ImageDirectory();
   /** By node id. */
@@ -53,10 +53,8 @@ export class ImageSources {
   /** Reference counts, keyed by "node digest", of images being sent to nodes that have no task for them. */
   readonly #sent = new Map<string, number>();
 
-  /** `onChange` is called after a node reports its images. */
-  constructor({ onChange, store }: { readonly store: Store; readonly onChange?: (nodeId: string) => void }) {
+  constructor({ store }: { readonly store: Store }) {
     this.#store = store;
-    this.#onChange = onChange;
     this.locations = new ImageLocations({ store, directory: this.#directory, inventories: this.#inventories });
     this.handlers = {
       tell: (request, { caller }) => Promise.try(() => this.#report(this.#node(caller), request)),
@@ -76,6 +74,11 @@ export class ImageSources {
           return { needs: neededAmong(store.view(), images).filter(({ digest }) => !this.#isSpareCopy(node, digest)) };
         }),
     };
+  }
+
+  /** Calls the listener after each report of a node's images, until the term ends. */
+  subscribe(listener: (nodeId: string) => void): void {
+    this.#listeners.push(listener);
   }
 
   /** Allows the node to fetch the image until the returned function is called. */
@@ -123,7 +126,7 @@ export class ImageSources {
     this.#directory.report(id, { complete, fetching, gone, has });
     if (inventory !== undefined) this.#inventories.replace(id, inventory);
     else if (complete) this.#inventories.forget(id);
-    this.#onChange?.(id);
+    for (const listener of this.#listeners) listener(id);
     return {};
   }
 

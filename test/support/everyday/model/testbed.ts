@@ -4,10 +4,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createControl } from "../../../../manager/control/create-control.ts";
-import { simulateDrain } from "../../../../manager/features/simulation/dry-run.ts";
-import { checkAvailable } from "../../../../manager/lifecycle/stacks/available.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
-import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { type CommandSetup, runCommand } from "../../cli/run-command.ts";
@@ -17,7 +14,7 @@ import { type Directories, MOUNTS, VOLUME_IMAGE } from "../mounts.ts";
 import type { Access, Testbed } from "../testbed.ts";
 import { ModelCluster } from "./cluster.ts";
 import { DIRS } from "./disk.ts";
-import { OPERATIONS } from "../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../clusters/leader-defaults.ts";
 
 const TICK_MS = 1_000;
 /** Longer than any delay of the leader in these sequences. */
@@ -40,19 +37,11 @@ export class ModelTestbed implements Testbed {
     const clock = new ManualClock(cluster.fake.nowMs);
     const instant = { ...systemClock, now: () => cluster.fake.nowMs, sleep: () => Promise.resolve() };
     const control = createControl({
-      operations: OPERATIONS,
+      ...leaderDefaults(),
       store: cluster.fake.store,
       clock,
       random: seededRandom(seed),
       members: () => [],
-      playOut: () => Promise.resolve([]),
-      playOutDrain: (nodes, signal) =>
-        simulateDrain(
-          { clock: instant, logger: silentLogger, random: seededRandom(seed), view: cluster.fake.view },
-          nodes,
-          signal,
-        ),
-      checkAvailable: (draft) => checkAvailable(draft, {}, cluster.fake.nowMs),
       rotateTokens: (rootCa) => rootCa,
       streams: { connect: ({ nodeId }, { open }) => Readable.from([...cluster.answer(nodeId, open)]) },
     });

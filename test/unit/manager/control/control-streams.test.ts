@@ -16,7 +16,7 @@ import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
 import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 import { addNode, addService, addTask, memoryStore } from "../../../support/manager/cluster-state.ts";
-import { OPERATIONS } from "../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../support/clusters/leader-defaults.ts";
 
 const LOCAL: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 const EXIT: StreamFrame = { frame: { $case: "exit", value: { code: 0 } } };
@@ -57,12 +57,11 @@ function set(connect: TaskStreams["connect"]): {
   const clock = new ManualClock();
   const store = memoryStore(clock);
   const control = createControl({
-    operations: OPERATIONS,
+    ...leaderDefaults(),
     store,
     clock,
     random: seededRandom(3),
     members: () => [],
-    playOut: () => Promise.resolve([]),
     rotateTokens: (rootCa) => rootCa,
     streams: { connect },
   });

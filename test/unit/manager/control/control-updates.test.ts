@@ -22,7 +22,7 @@ import type { CallContext } from "../../../../proto/rpc/caller.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { addNode, memoryStore, webSpec } from "../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
-import { OPERATIONS } from "../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../support/clusters/leader-defaults.ts";
 
 const LOCAL: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 const { PAUSE, PROMOTE, RESUME } = SteerUpdateRequest_Action;
@@ -40,13 +40,12 @@ async function bench(): Promise<Bench> {
   for (const id of ["n1", "n2"]) await addNode(store, id);
   const leader = { nodeId: "n1", addr: "10.0.0.1:2377", isLeader: true, isReachable: true, isLearner: false };
   const control = createControl({
-    operations: OPERATIONS,
+    ...leaderDefaults(),
     store,
     clock,
     random: seededRandom(5),
     leaderId: leader.nodeId,
     members: () => [leader],
-    playOut: () => assert.fail("nothing is planned here"),
     rotateTokens: (rootCa) => rootCa,
     streams: { connect: () => assert.fail("no stream is wanted here") },
   });

@@ -31,7 +31,7 @@ import {
   memoryStore,
   webSpec,
 } from "../../../support/manager/cluster-state.ts";
-import { OPERATIONS } from "../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../support/clusters/leader-defaults.ts";
 
 const LOCAL: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 const WORKER: CallContext = {
@@ -46,12 +46,11 @@ async function set(
   const store = memoryStore(clock);
   await addCluster(store);
   const control = createControl({
-    operations: OPERATIONS,
+    ...leaderDefaults(),
     store,
     clock,
     random: seededRandom(3),
     members: () => members,
-    playOut: () => Promise.resolve([]),
     rotateTokens: (rootCa, roles) => (roles.includes("worker") ? { ...rootCa, joinTokenWorker: "fresh" } : rootCa),
     streams: { connect: () => assert.fail("no stream is wanted here") },
   });

@@ -7,12 +7,14 @@ import { type MeasuredNode, pathsOf, planPaths } from "../../../../manager/featu
 import { NetworkDoctor } from "../../../../manager/features/network-doctor/doctor.ts";
 import type { TaskStreams } from "../../../../manager/mechanisms/calls/query-nodes.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
-import { DoctorFinding_Severity, type NetworkDoctorResponse } from "../../../../proto/gen/control.ts";
+import { DoctorFinding_Severity } from "../../../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { type HeardNode, PathProbe, ProbeReady, type StreamFrame } from "../../../../proto/gen/streams.ts";
 import { NodeTunnel } from "../../../../proto/gen/tunnel-control.ts";
 import { addNode, memoryStore } from "../../../support/manager/cluster-state.ts";
 import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
+import { leaderDefaults } from "../../../support/clusters/leader-defaults.ts";
+import { LatestDiagnosis } from "../../../../manager/lifecycle/nodes/latest-diagnosis.ts";
 
 const NAMES = ["m1", "w1", "w2"];
 const LEADER = { leaderName: "m1" };
@@ -328,10 +330,7 @@ function agents({
   };
 }
 
-async function examined(
-  streams: TaskStreams,
-  down: readonly string[] = [],
-): Promise<{ readonly found: NetworkDoctorResponse; readonly doctor: NetworkDoctor; readonly clock: ManualClock }> {
+async function examined(streams: TaskStreams, down: readonly string[] = []) {
   const clock = new ManualClock();
   const store = memoryStore(clock);
   for (const name of ["n1", "n2", "n3"]) {
@@ -339,13 +338,22 @@ async function examined(
     await addNode(store, name, { status: { state, message: "", addr: "10.0.0.9" } });
   }
   const members = [{ nodeId: "n1", addr: "10.0.0.1:2377", isLeader: true, isReachable: true, isLearner: false }];
-  const doctor = new NetworkDoctor({ store, streams, clock, random: seededRandom(1), members: () => members });
+  const defaults = leaderDefaults();
+  const warnings = () => defaults.termState.of(LatestDiagnosis).warnings(clock.now());
+  const doctor = new NetworkDoctor({
+    ...defaults,
+    store,
+    streams,
+    clock,
+    random: seededRandom(1),
+    members: () => members,
+  });
   const answer = doctor.examine(new AbortController().signal);
   for (let second = 0; second < 30; second += 1) {
     await settled();
     await clock.advance(1_000);
   }
-  return { found: await answer, doctor, clock };
+  return { found: await answer, warnings, clock };
 }
 
 test("a closed image port is a note that names the probing nodes, and is not reported as a manager port", () => {
@@ -368,7 +376,7 @@ test("a node whose image port is in use gets a note with the reason", () => {
 });
 
 test("a run queries every node, and a healthy cluster has no findings", async () => {
-  const { doctor, found } = await examined(agents({}));
+  const { warnings, found } = await examined(agents({}));
   assert.equal(found.pathsTried, 6);
   assert.deepEqual([found.networkMtu, found.pathMtuNeeded, found.dataPathPort], [1_450, 1_500, 4_789]);
   assert.deepEqual(
@@ -383,18 +391,18 @@ test("a run queries every node, and a healthy cluster has no findings", async ()
     found.findings.map(({ kind }) => kind),
     ["clock", "clock", "clock"],
   );
-  assert.equal(doctor.warnings().length, 1);
+  assert.equal(warnings().length, 1);
 });
 
 test("names nodes that are down, unresponsive or leave during the run, and reports on the rest", async () => {
-  const { clock, doctor, found } = await examined(agents({ silent: ["host-n2"] }), ["n3"]);
+  const { clock, warnings, found } = await examined(agents({ silent: ["host-n2"] }), ["n3"]);
   const unreachable = found.findings.filter(({ kind }) => kind === "unreachable").map(({ text }) => text);
   assert.equal(unreachable.length, 2);
   assert.match(unreachable[0] ?? "", /^node host-n2 did not respond \(the response took longer than 4 s\)/);
   assert.match(unreachable[1] ?? "", /^node host-n3 is down/);
-  assert.match(doctor.warnings()[0] ?? "", /found 3 problems between the nodes .* ago$/);
+  assert.match(warnings()[0] ?? "", /found 3 problems between the nodes .* ago$/);
   await clock.advance(3_700_000);
-  assert.deepEqual(doctor.warnings(), []);
+  assert.deepEqual(warnings(), []);
   const left = await examined(agents({ leaving: ["host-n3"] }));
   assert.match(
     left.found.findings.find(({ kind }) => kind === "unreachable")?.text ?? "",

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runService, watchRun } from "../../../../manager/features/one-off/handlers.ts";
-import { RunLeases } from "../../../../manager/features/one-off/leases.ts";
+import { removeAbandonedRuns } from "../../../../manager/features/one-off/keep-alive.ts";
 import { dataChanges } from "../../../../manager/lifecycle/services/data-changes.ts";
 import { useVolume } from "../../../../manager/lifecycle/volumes/use.ts";
 import { isAwaitedWriter } from "../../../../manager/mechanisms/volumes/writers.ts";
@@ -23,6 +23,7 @@ import { shop } from "../../../support/fixtures/shop.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { Bench, HOST_BIND, SHOP, assertDenied, replicas, service } from "./users/deployer/support/bench.ts";
 import { StallClock } from "../../../../manager/operations/stall-clock.ts";
+import { TermState } from "../../../../manager/mechanisms/registration/term-state.ts";
 
 async function run(cluster: StackCluster, more: Partial<RunServiceRequest> = {}, as = cluster.control) {
   const { fake } = cluster;
@@ -280,10 +281,10 @@ test("a job is removed soon after its client disconnects, later if it is silent,
   const bench = await benchWith();
   const [killed, silent, inherited, alive] = [await run(bench), await run(bench), await run(bench), await run(bench)];
   const deps = { clock: new ManualClock(), store: bench.fake.store, random: seededRandom(1) };
-  const runLeases = new RunLeases({ ...deps, stallClock: new StallClock() });
-  void runLeases.run(t.signal);
+  const termState = new TermState();
+  void removeAbandonedRuns({ ...deps, termState, stallClock: new StallClock() }, t.signal);
   const watch = (ref: string, signal = t.signal) =>
-    Array.fromAsync(watchRun({ ...deps, runLeases }, { ref }, { ...LOCAL, signal }));
+    Array.fromAsync(watchRun({ ...deps, termState }, { ref }, { ...LOCAL, signal }));
   const leftAfter = async (seconds: number) => {
     for (let at = 0; at < seconds; at += 1) await deps.clock.advance(1_000);
     return [killed, silent, inherited, alive].filter(({ id }) => !bench.fake.service(id).pendingDelete);

@@ -5,9 +5,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterControl } from "../../../../manager/mechanisms/calls/cluster-control.ts";
 import { getQuotaUse } from "../../../../manager/control/deployer/quotas/use.ts";
-import { checkHandlers } from "../../../../manager/features/alerts/handlers.ts";
-import { handleWhatIf } from "../../../../manager/features/whatif/handler.ts";
-import { whatIfDeps } from "../../../support/clusters/whatif.ts";
 import { createControl } from "../../../../manager/control/create-control.ts";
 import { KINDS, KIND_NAMES, type Kind } from "../../../../manager/persistence/store/kinds.ts";
 import type { Writes } from "../../../../manager/persistence/store/tx.ts";
@@ -24,8 +21,8 @@ import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { newUserKey } from "../../../support/manager/users.ts";
 import { SetSsoRequest, SignInRequest } from "../../../../proto/gen/sso.ts";
 import { RunServiceRequest } from "../../../../proto/gen/one-off.ts";
-import { openWorld } from "../features/readiness/world.ts";
-import { OPERATIONS } from "../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../support/clusters/leader-defaults.ts";
+import { ImageSources } from "../../../../manager/mechanisms/dispatcher/images/sources.ts";
 
 const OPERATOR: Caller = { kind: "local" };
 const WORKER: Caller = { kind: "node", nodeId: "n1", role: "worker", clusterId: "c1", addr: "10.0.0.2:1" };
@@ -242,17 +239,13 @@ for (const caller of [OPERATOR, WORKER]) {
         (tx[`${kind}s` as const] as Writes<{ readonly id: string }>).create(secretive(kind));
     });
     const control = createControl({
-      operations: OPERATIONS,
+      ...leaderDefaults(),
       store,
       clock,
       random: seededRandom(3),
-      getQuotaUse,
-      whatIf: (request, { signal }) =>
-        handleWhatIf(whatIfDeps({ view: store.view(), nowMs: clock.now() }), request, signal),
-      checks: checkHandlers({ store, clock }),
-      readiness: (await openWorld({ store, clock })).handlers,
       members: () => [],
-      playOut: () => Promise.resolve([]),
+      routers: { routerIds: () => [], statuses: () => new Map() },
+      sources: new ImageSources({ store }),
       rotateTokens: (rootCa) => rootCa,
       streams: { connect: () => assert.fail("no stream is wanted here") },
     });

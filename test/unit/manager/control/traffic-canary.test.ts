@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { planService } from "../../../../manager/features/simulation/plan.ts";
-import { simulateService } from "../../../../manager/features/simulation/dry-run.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
@@ -12,6 +11,7 @@ import { Mount_Type } from "../../../../proto/gen/specs.ts";
 import { CanaryCluster, mounting, routed } from "../../../support/clusters/canary-cluster.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { type Change, globally, image, replicas } from "../../../support/clusters/update-cluster.ts";
+import { leaderDefaults } from "../../../support/clusters/leader-defaults.ts";
 
 const trafficCanary = { share: 0.05 };
 const next = image("good:2");
@@ -79,7 +79,7 @@ test("a plan shows the tasks during the canary", async () => {
   const random = seededRandom(2);
   const options = { view: fake.view, clock: systemClock, random, logger: silentLogger };
   const { tasks } = await planService(
-    { store: fake.store, random, playOut: (service, signal) => simulateService(options, service, signal) },
+    { ...leaderDefaults(), ...options, store: fake.store, random },
     { id: web.id, spec: next(web.spec), trafficCanary },
     LOCAL,
   );

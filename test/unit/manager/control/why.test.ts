@@ -4,9 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { planService } from "../../../../manager/features/simulation/plan.ts";
 import { why } from "../../../../manager/features/why/why.ts";
-import { simulateService } from "../../../../manager/features/simulation/dry-run.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
-import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { type PlanServiceResponse, PlannedTask_Action, type WhyResponse } from "../../../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
@@ -15,6 +13,7 @@ import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../pr
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
 import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
+import { leaderDefaults } from "../../../support/clusters/leader-defaults.ts";
 
 const CONTEXT: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 
@@ -143,10 +142,10 @@ async function plan(fake: FakeCluster, id: string, wanted: NormalizedServiceSpec
   const clock = { ...systemClock, now: () => fake.nowMs };
   return planService(
     {
+      ...leaderDefaults(),
       store: fake.store,
+      clock,
       random,
-      playOut: (service, signal) =>
-        simulateService({ view: fake.view, clock, random, logger: silentLogger }, service, signal),
     },
     { id, spec: wanted },
     CONTEXT,

@@ -10,14 +10,14 @@ import { MoveCluster } from "../../../../support/clusters/move-cluster.ts";
 import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { runCommand } from "../../../../support/cli/run-command.ts";
 import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
-import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../../support/clusters/leader-defaults.ts";
 
 const WORKERS = { constraints: ["node.role==worker"] };
 
 /** Returns the standard error of a node command. */
 async function run(cluster: MoveCluster, line: string, { code = 0, overrides = {} } = {}): Promise<string> {
   const control = createControl({
-    operations: OPERATIONS,
+    ...leaderDefaults(),
     clock: systemClock,
     random: seededRandom(1),
     store: cluster.store,

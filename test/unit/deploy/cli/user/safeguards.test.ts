@@ -10,7 +10,7 @@ import { runCommand } from "../../../../support/cli/run-command.ts";
 import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { addCluster, addNode, memoryStore } from "../../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
-import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../../support/clusters/leader-defaults.ts";
 
 /** Each node supports user namespaces or not. */
 async function open(nodes: Record<string, boolean> = { m1: true }) {
@@ -21,12 +21,11 @@ async function open(nodes: Record<string, boolean> = { m1: true }) {
     await addNode(store, hostname, { description: NodeDescription.create({ hostname, userNamespaces }) });
   const control = clientOf(
     createControl({
-      operations: OPERATIONS,
+      ...leaderDefaults(),
       ...sources,
       store,
       userAuthority: new UserAuthority(sources),
       members: () => [{ nodeId: "m1", addr: "10.0.0.1:2377", isLeader: true, isReachable: true, isLearner: false }],
-      playOut: () => Promise.resolve([]),
       rotateTokens: (rootCa) => rootCa,
       streams: { connect: () => assert.fail("users need no streams") },
     }),

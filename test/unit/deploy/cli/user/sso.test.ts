@@ -13,8 +13,6 @@ import { SignIns } from "../../../../../deploy/daemon/access/sign-ins.ts";
 import { byAuthor } from "../../../../../deploy/daemon/http/events/filters.ts";
 import { UserAuthority } from "../../../../../manager/mechanisms/ca/user-authority.ts";
 import { createControl } from "../../../../../manager/control/create-control.ts";
-import type { CheckDeps } from "../../../../../manager/features/readiness/check.ts";
-import { readinessHandlers } from "../../../../../manager/features/readiness/handlers.ts";
 import { silentLogger } from "../../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
 import { ReadAuditRequest } from "../../../../../proto/gen/audit.ts";
@@ -27,7 +25,7 @@ import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { addCluster, memoryStore } from "../../../../support/manager/cluster-state.ts";
 import { newUserKey } from "../../../../support/manager/users.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
-import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../../support/clusters/leader-defaults.ts";
 
 const SET = "sso set --issuer https://id.example/o/swarm/ --client-id swarm --client-secret-file -";
 
@@ -41,13 +39,11 @@ async function open(t: TestContext) {
   const store = memoryStore(clock);
   await addCluster(store);
   const control = createControl({
-    operations: OPERATIONS,
+    ...leaderDefaults(),
     ...sources,
     store,
     userAuthority: new UserAuthority(sources),
     members: () => [{ nodeId: "m1", addr: "10.0.0.1:2377", isLeader: true, isReachable: true, isLearner: false }],
-    readiness: readinessHandlers({ store } as CheckDeps),
-    playOut: () => Promise.resolve([]),
     rotateTokens: (rootCa) => rootCa,
     streams: { connect: () => assert.fail("users need no streams") },
   });

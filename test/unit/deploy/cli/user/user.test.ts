@@ -15,7 +15,7 @@ import { addCluster, memoryStore } from "../../../../support/manager/cluster-sta
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
 import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/cli/run-command.ts";
-import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../../support/clusters/leader-defaults.ts";
 
 type Run = (line: string, setup?: CommandSetup) => Promise<CommandOutcome>;
 
@@ -25,12 +25,11 @@ async function userCommand(gate?: LevelGate): Promise<Run> {
   await addCluster(store);
   const control = clientOf(
     createControl({
-      operations: OPERATIONS,
+      ...leaderDefaults(),
       ...sources,
       store,
       userAuthority: new UserAuthority(sources),
       members: () => [{ nodeId: "m1", addr: "10.0.0.1:2377", isLeader: true, isReachable: true, isLearner: false }],
-      playOut: () => Promise.resolve([]),
       rotateTokens: (rootCa) => rootCa,
       streams: { connect: () => assert.fail("users need no streams") },
     }),

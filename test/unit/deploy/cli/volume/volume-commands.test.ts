@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createControl } from "../../../../../manager/control/create-control.ts";
 import { commitEvents } from "../../../../../manager/features/events/commit-events.ts";
-import { simulateService, simulateDrain } from "../../../../../manager/features/simulation/dry-run.ts";
 import { systemClock } from "../../../../../proto/base/clock.ts";
 import { silentLogger } from "../../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
@@ -13,7 +12,7 @@ import { VolumePolicy } from "../../../../../proto/gen/specs.ts";
 import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { type CommandOutcome, runCommand } from "../../../../support/cli/run-command.ts";
 import { NFS, VolumeCluster, local } from "../../../../support/clusters/volume-cluster.ts";
-import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../../support/clusters/leader-defaults.ts";
 
 /**
  * The service db runs on node a with this mount. The cluster settles after each call, and the CLI's clock runs fast.
@@ -26,12 +25,10 @@ function setUp(
   assert.equal(cluster.start("db", [mount]).nodeId, "a");
   const deps = { clock: systemClock, random: seededRandom(1), logger: silentLogger };
   const control = createControl({
-    operations: OPERATIONS,
+    ...leaderDefaults(),
     ...deps,
     store: cluster.store,
     members: () => [],
-    playOut: (service, signal) => simulateService({ ...deps, view: cluster.view }, service, signal),
-    playOutDrain: (nodes, signal) => simulateDrain({ ...deps, view: cluster.view }, nodes, signal),
     rotateTokens: (rootCa) => rootCa,
     streams: { connect: () => assert.fail("no stream is wanted here") },
   });

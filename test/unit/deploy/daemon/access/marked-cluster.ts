@@ -25,8 +25,6 @@ import { stackMessages } from "../../../../../proto/rpc/stack-messages.ts";
 import { UserAuthority } from "../../../../../manager/mechanisms/ca/user-authority.ts";
 import { currentSettings } from "../../../../../manager/mechanisms/routing/certificates/origin.ts";
 import type { ClusterControl } from "../../../../../manager/mechanisms/calls/cluster-control.ts";
-import { getQuotaUse } from "../../../../../manager/control/deployer/quotas/use.ts";
-import { checkHandlers } from "../../../../../manager/features/alerts/handlers.ts";
 import { type ControlDeps, createControl } from "../../../../../manager/control/create-control.ts";
 import { authoredStore, withAuthors } from "../../../../../manager/mechanisms/calls/authors.ts";
 import { KINDS } from "../../../../../manager/persistence/store/kinds.ts";
@@ -36,7 +34,7 @@ import { addNode } from "../../../../support/manager/cluster-state.ts";
 import { MemorySink } from "../../../../support/agent/memory-sink.ts";
 import { createTestUser } from "../../../../support/manager/users.ts";
 import { because } from "../../../../../proto/base/reason.ts";
-import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../../support/clusters/leader-defaults.ts";
 
 export type Role = "viewer" | "limited" | "other" | "owner" | "admin";
 
@@ -99,16 +97,13 @@ export async function markedCluster(): Promise<MarkedCluster> {
   const { clock, random, store } = cluster;
   const redis = new FailingRedis();
   const deps: ControlDeps = {
-    operations: OPERATIONS,
+    ...leaderDefaults(),
     clock,
     random,
     redis,
     store: authoredStore(store, "n1"),
     userAuthority: new UserAuthority({ clock, random }),
-    getQuotaUse,
-    checks: checkHandlers({ store, clock }),
     members: () => [],
-    playOut: () => Promise.resolve([]),
     rotateTokens: (rootCa) => rootCa,
     streams: { connect: (_node, { open }) => Readable.from([nodeAnswer(open)]) },
   };

@@ -17,7 +17,7 @@ import { runCommand } from "../../../../support/cli/run-command.ts";
 import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { addCluster, memoryStore } from "../../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
-import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../../support/clusters/leader-defaults.ts";
 
 async function open() {
   const sources = { clock: new ManualClock(Date.now()), random: seededRandom(1) };
@@ -26,12 +26,11 @@ async function open() {
   const control = {
     ...clientOf(
       createControl({
-        operations: OPERATIONS,
+        ...leaderDefaults(),
         ...sources,
         store,
         userAuthority: new UserAuthority(sources),
         members: () => [],
-        playOut: () => Promise.resolve([]),
         rotateTokens: (rootCa) => rootCa,
         streams: { connect: () => assert.fail("users need no streams") },
       }),

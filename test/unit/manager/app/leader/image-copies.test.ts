@@ -60,7 +60,7 @@ function as(nodeId: string): CallContext {
 class Leader {
   readonly clock = new ManualClock();
   readonly store: Store = memoryStore(this.clock);
-  readonly sources: ImageSources = new ImageSources({ store: this.store, onChange: () => this.#copier.wake() });
+  readonly sources: ImageSources = new ImageSources({ store: this.store });
   /** Nodes that were sent an image, in order. */
   readonly sent: string[] = [];
   failing: readonly string[] = [];
@@ -75,6 +75,7 @@ class Leader {
   readonly #copier = new ImageCopier(this.deps);
 
   constructor(t: TestContext) {
+    this.sources.subscribe(() => this.#copier.wake());
     const over = new AbortController();
     const running = this.#copier.run(over.signal);
     t.after(() => {

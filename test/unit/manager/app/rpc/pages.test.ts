@@ -27,7 +27,7 @@ import {
   memoryStore,
   webSpec,
 } from "../../../../support/manager/cluster-state.ts";
-import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../../support/clusters/leader-defaults.ts";
 
 const never = new AbortController().signal;
 const list = { filters: [] };
@@ -41,12 +41,11 @@ async function withControl(
   const store = memoryStore(systemClock);
   await addCluster(store);
   const handlers = createControl({
-    operations: OPERATIONS,
+    ...leaderDefaults(),
     store,
     clock: systemClock,
     random: seededRandom(3),
     members: () => [],
-    playOut: () => Promise.resolve([]),
     rotateTokens: (rootCa) => rootCa,
     streams: { connect: () => assert.fail("no stream is wanted here") },
   });

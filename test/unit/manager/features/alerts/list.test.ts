@@ -13,8 +13,9 @@ import { DeploymentState, withMeta } from "../../../../../proto/model/service/st
 import { TunnelCluster } from "../../../../support/clusters/tunnel-cluster.ts";
 import { backupState } from "../../../../support/fixtures/volume-activity.ts";
 import { Bench } from "../../control/users/deployer/support/bench.ts";
+import { CATALOG } from "../../../../../manager/features/catalog.ts";
 
-const alertsOf = (deps: ListAlertsDeps) => [...listAlerts(deps)].flatMap(({ alerts }) => alerts);
+const alertsOf = (deps: ListAlertsDeps) => [...listAlerts({ ...CATALOG, ...deps })].flatMap(({ alerts }) => alerts);
 const listed = (deps: ListAlertsDeps): string[] =>
   alertsOf(deps).map(({ event, objectId, unknown }) => `${event} ${objectId}${unknown ? "?" : ""}`);
 

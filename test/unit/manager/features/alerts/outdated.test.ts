@@ -21,6 +21,7 @@ import { type MockOptions, startMockRegistry } from "../../../../support/registr
 import { sampleImage, sampleIndex } from "../../../../support/registry/sample-image.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
 import { BANK, Bench, type Fields, SHOP, service } from "../../control/users/deployer/support/bench.ts";
+import { CATALOG } from "../../../../../manager/features/catalog.ts";
 
 const [OLD, NEW] = [sampleImage({ content: "old" }), sampleImage({ content: "new" })];
 const STATES = ["unknown", "current", "outdated", "skipped"];
@@ -144,7 +145,7 @@ test("the daily check is opt-in, survives leader changes and failures, and an up
     term.abort();
     await running;
     fake.run();
-    const alerts = [...listAlerts(deps)].flatMap((page) => page.alerts);
+    const alerts = [...listAlerts({ ...CATALOG, ...deps })].flatMap((page) => page.alerts);
     return [requests, ...alerts.map(({ unknown }) => (unknown ? "unknown" : "firing"))];
   };
   const turn = (imageCheck: boolean): void =>

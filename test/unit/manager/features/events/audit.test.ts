@@ -12,7 +12,7 @@ import { RegistryLogin } from "../../../../../proto/gen/specs.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { addCluster, memoryStore, webSpec } from "../../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
-import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../../support/clusters/leader-defaults.ts";
 
 const ALICE = { ...LOCAL, caller: { kind: "local", user: "alice" } } as const;
 
@@ -23,7 +23,7 @@ async function open() {
   const entries: string[] = [];
   auditChanges(store, 0, ({ action, detail, target, user }) => entries.push([user, action, target, detail].join("|")));
   const control = createControl({
-    operations: OPERATIONS,
+    ...leaderDefaults(),
     clock,
     random: seededRandom(1),
     store: authoredStore(store, "m1"),

@@ -9,6 +9,7 @@ import { runCommand } from "../../../../support/cli/run-command.ts";
 import { addCluster, addNode, memoryStore } from "../../../../support/manager/cluster-state.ts";
 import { LOCAL } from "../../../../support/manager/manager-group.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
+import { leaderDefaults } from "../../../../support/clusters/leader-defaults.ts";
 
 export const DAY_MS = 86_400_000;
 export const NO_BTRFS = { name: "btrfs", detail: "install it", optional: true };
@@ -22,6 +23,7 @@ export async function openWorld(overrides: Partial<CheckDeps> = {}) {
   await addCluster(store, { encryptDataPath: true });
   for (const id of ["a", "b"]) await addNode(store, id);
   const deps: CheckDeps = {
+    ...leaderDefaults(),
     store,
     clock,
     members: () => [{ nodeId: "a", addr: "", isLeader: true, isLearner: false, isReachable: true }],

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { volumeConflict } from "../../../../../manager/features/alerts/detect.ts";
+import { volumeConflict } from "../../../../../manager/lifecycle/volumes/alerts.ts";
 import { awaitPerNodeCopies } from "../../../../../manager/features/state-backup/lost-copies.ts";
 import { beginRecovery, haltRecovery } from "../../../../../manager/features/state-backup/recovery/begin.ts";
 import { type PlannedRecovery, planRecovery } from "../../../../../manager/features/state-backup/recovery/plan.ts";

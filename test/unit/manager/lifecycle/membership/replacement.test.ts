@@ -18,6 +18,7 @@ import { VERSION } from "../../../../../proto/model/levels.ts";
 import { normalizeCluster, normalizeNode } from "../../../../../proto/model/objects.ts";
 import { withMeta } from "../../../../../proto/model/service/stack.ts";
 import { RouteCluster } from "../../../../support/clusters/route-cluster.ts";
+import { CATALOG } from "../../../../../manager/features/catalog.ts";
 
 const { MANAGER, WORKER } = NodeRole;
 const { DOWN, READY, UNKNOWN } = NodeStatus_State;
@@ -116,7 +117,9 @@ class Group extends RouteCluster {
   }
 
   alert(name: string): string {
-    const alerts = [...listAlerts({ store: this.fake.store, clock: this.#clock })].flatMap((page) => page.alerts);
+    const alerts = [...listAlerts({ ...CATALOG, store: this.fake.store, clock: this.#clock })].flatMap(
+      (page) => page.alerts,
+    );
     return alerts.find(({ event }) => event === name)?.reason ?? "";
   }
 }

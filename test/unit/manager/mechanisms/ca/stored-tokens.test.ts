@@ -22,7 +22,7 @@ import { makeClusterCa } from "../../../../support/manager/cluster-ca.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
 import { LOCAL, clientOf } from "../../../../support/clusters/network-control.ts";
 import { runCommand } from "../../../../support/cli/run-command.ts";
-import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../../support/clusters/leader-defaults.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -31,12 +31,11 @@ async function cluster() {
   const ca = await makeClusterCa({ seed: 1, clock });
   const { store } = ca;
   const control = createControl({
-    operations: OPERATIONS,
+    ...leaderDefaults(),
     store,
     clock,
     random,
     members: () => [],
-    playOut: () => Promise.resolve([]),
     rotateTokens: (rootCa, roles) => rotateTokens(rootCa, roles, random),
     streams: { connect: () => assert.fail("no stream is expected") },
   });

@@ -24,7 +24,7 @@ import { unixChannel } from "../../../../../proto/rpc/channel.ts";
 import type { Client } from "../../../../../proto/rpc/methods.ts";
 import { RpcServer } from "../../../../../proto/rpc/server.ts";
 import { addCluster, addNode, addTask, memoryStore } from "../../../../support/manager/cluster-state.ts";
-import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../../support/clusters/leader-defaults.ts";
 
 const never = new AbortController().signal;
 const EXIT: StreamFrame = { frame: { $case: "exit", value: { code: 7 } } };
@@ -61,14 +61,13 @@ async function withCluster(
   const streams = new StreamBroker({ clock: systemClock, random });
   const dispatcher = new Dispatcher({ store, clock: systemClock, random, logger: silentLogger, streams });
   const control = createControl({
-    operations: OPERATIONS,
+    ...leaderDefaults(),
     store,
     clock: systemClock,
     random,
     streams,
     members: () => [],
     rotateTokens: (rootCa) => rootCa,
-    playOut: () => Promise.resolve([]),
   });
   const forUsers = new RpcServer({ logger: silentLogger, callerOf: () => ({ kind: "local" }) });
   forUsers.add(ControlService, control, ACCESS.control);

@@ -67,7 +67,8 @@ async function world(t: TestContext): Promise<World> {
   await addCluster(store);
   for (const id of ["n1", "n2", "n3"]) await addNode(store, id);
   const random = seededRandom(3);
-  const peers = new ImageSources({ store, onChange: (nodeId) => dispatcher.peerChanged(nodeId) });
+  const peers = new ImageSources({ store });
+  peers.subscribe((nodeId) => dispatcher.peerChanged(nodeId));
   const streams = new StreamBroker({ clock, random });
   const dispatcher: Dispatcher = new Dispatcher({ store, clock, random, logger: silentLogger, streams, peers });
   const over = new AbortController();

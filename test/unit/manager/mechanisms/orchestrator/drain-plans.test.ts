@@ -6,7 +6,6 @@ import { test } from "node:test";
 import { createControl } from "../../../../../manager/control/create-control.ts";
 import type { MemberInfo } from "../../../../../manager/lifecycle/nodes/members.ts";
 import { emptyInput } from "../../../../../manager/mechanisms/calls/query-nodes.ts";
-import { simulateDrain } from "../../../../../manager/features/simulation/dry-run.ts";
 import { systemClock } from "../../../../../proto/base/clock.ts";
 import { silentLogger } from "../../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
@@ -30,7 +29,7 @@ import { COPYING, MoveCluster, STARTING } from "../../../../support/clusters/mov
 import { clientOf } from "../../../../support/clusters/network-control.ts";
 import { runCommand } from "../../../../support/cli/run-command.ts";
 import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
-import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../../support/clusters/leader-defaults.ts";
 
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
 const NODES = ["a", "b", "c", "d"];
@@ -101,11 +100,10 @@ async function run(
   const clock = { ...systemClock, now: () => cluster.nowMs, sleep: () => Promise.resolve() };
   const deps = { clock, random: seededRandom(cluster.view.version), logger: silentLogger };
   const control = createControl({
-    operations: OPERATIONS,
+    ...leaderDefaults(),
     ...deps,
     store: cluster.store,
     members: () => members,
-    playOutDrain: (nodes, signal) => simulateDrain({ ...deps, view: cluster.view }, nodes, signal),
     rotateTokens: (rootCa) => rootCa,
     streams: { connect: emptyInput },
   });

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CHECKS } from "../../../../../manager/features/alerts/detect.ts";
+import { CATALOG } from "../../../../../manager/features/catalog.ts";
 import { nodeState } from "../../../../../manager/mechanisms/dispatcher/node-writes.ts";
 import { isAwaitedWriter } from "../../../../../manager/mechanisms/volumes/writers.ts";
 import { NodeStatus_State } from "../../../../../proto/gen/objects.ts";
@@ -104,7 +104,9 @@ test("replicas that write to one shared volume anyway are replaced", () => {
 
 test("the alert for the node names the service that waits, and the way out", () => {
   const [cluster, { nodeId }] = cutOff();
-  const finding = CHECKS.find(({ event }) => event === "node-down")?.find(cluster.view, nodeId, cluster.nowMs);
+  const finding = CATALOG.alertChecks
+    .find(({ event }) => event === "node-down")
+    ?.find(cluster.view, nodeId, cluster.nowMs);
   assert.match(JSON.stringify(finding), /db may still write to shared storage there.*node drain --force host-./);
 });
 

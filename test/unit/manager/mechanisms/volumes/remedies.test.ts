@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { CHECKS } from "../../../../../manager/features/alerts/detect.ts";
+import { CATALOG } from "../../../../../manager/features/catalog.ts";
 import { stopAdvice } from "../../../../../manager/lifecycle/volumes/stop-advice.ts";
 import { AutoscalePolicy } from "../../../../../proto/gen/route-specs.ts";
 import { NodeSpec_Availability } from "../../../../../proto/gen/specs.ts";
@@ -73,7 +73,7 @@ test("all commands give the same remedies, with an age that is not stored", asyn
   cluster.newLeader();
   await cluster.pass();
   assert.equal(cluster.reasonOf("db"), stored);
-  const alert = CHECKS.find(({ event }) => event === "node-down")?.find(cluster.view, "a", cluster.nowMs);
+  const alert = CATALOG.alertChecks.find(({ event }) => event === "node-down")?.find(cluster.view, "a", cluster.nowMs);
   assert.deepEqual(typeof alert === "object" && commandsIn(alert.reason), commandsIn(stored));
   for (const line of [
     "why db",

@@ -19,7 +19,7 @@ import { declaredMounts } from "../../../../../proto/model/volume/anonymous.ts";
 import { AutoscaleSimulation } from "../../../../support/clusters/autoscale-simulation.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { VolumeCluster } from "../../../../support/clusters/volume-cluster.ts";
-import { OPERATIONS } from "../../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../../support/clusters/leader-defaults.ts";
 
 const FILES = { path: "./app.db", stack: "shop", content: "c", privateCopy: true };
 const COPY = Mount.create({
@@ -237,12 +237,11 @@ test("a host path without replicas gets its home when the upgrade finishes, and 
 test("a removal that would forget where a host path's data is needs a confirmation until the upgrade finishes", async () => {
   const cluster = new Upgrading();
   const control = createControl({
-    operations: OPERATIONS,
+    ...leaderDefaults(),
     store: cluster.store,
     clock: systemClock,
     random: seededRandom(1),
     members: () => [],
-    playOut: () => Promise.resolve([]),
     rotateTokens: (rootCa) => rootCa,
   });
   const remove = (ref: string) => control.removeService({ ref }, LOCAL);

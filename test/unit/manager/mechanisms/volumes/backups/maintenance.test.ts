@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { CHECKS } from "../../../../../../manager/features/alerts/detect.ts";
+import { CATALOG } from "../../../../../../manager/features/catalog.ts";
 import { abortable } from "../../../../../../proto/base/abort.ts";
 import { SwarmError } from "../../../../../../proto/base/errors.ts";
 import { RepositoryDamage } from "../../../../../../proto/gen/backup-specs.ts";
@@ -36,7 +36,7 @@ const numbers = ({ backups }: BackupCluster): number[] => backups.map(({ id }) =
 const callsOf = ({ calls }: BackupCluster, name: string): string[] => calls.filter((call) => call.startsWith(name));
 
 function alertOf({ nowMs, view }: BackupCluster): string {
-  const check = CHECKS.find(({ event }) => event === "backup-damaged") ?? assert.fail();
+  const check = CATALOG.alertChecks.find(({ event }) => event === "backup-damaged") ?? assert.fail();
   const finding = check.find(view, view.backupDestinations.all()[0]?.id ?? "", nowMs);
   return typeof finding === "string" ? finding : finding.reason;
 }

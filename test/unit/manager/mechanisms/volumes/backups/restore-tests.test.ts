@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { CHECKS } from "../../../../../../manager/features/alerts/detect.ts";
+import { CATALOG } from "../../../../../../manager/features/catalog.ts";
 import { endBackupWork } from "../../../../../../manager/features/state-backup/restore.ts";
 import { watchBackup } from "../../../../../../manager/features/volume-backups/watch.ts";
 import { CredentialSet } from "../../../../../../manager/mechanisms/dispatcher/credential-set.ts";
@@ -68,7 +68,9 @@ async function pending(cluster: BackupCluster, words = "", stack?: string): Prom
 }
 
 function alertOf({ nowMs, view }: BackupCluster): string {
-  const found = CHECKS.find(({ event }) => event === "restore-test-failed")?.find(view, "shop_data", nowMs);
+  const found = CATALOG.alertChecks
+    .find(({ event }) => event === "restore-test-failed")
+    ?.find(view, "shop_data", nowMs);
   return typeof found === "object" ? found.reason : String(found);
 }
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { PassThrough, Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
-import { CHECKS } from "../../../../../../manager/features/alerts/detect.ts";
+import { CATALOG } from "../../../../../../manager/features/catalog.ts";
 import { chooseBackup, requireChosen } from "../../../../../../manager/features/volume-backups/choose.ts";
 import { createControl } from "../../../../../../manager/control/create-control.ts";
 import { originOf, restoredOrigin, withNewOrigin } from "../../../../../../manager/mechanisms/volumes/origin.ts";
@@ -28,9 +28,9 @@ const HOURLY = schedule("@hourly", { daily: 7 });
 
 function alertsOf(cluster: BackupCluster, volume = "data"): readonly string[] {
   const id = cluster.view.backupStates.byVolume(volume)[0]?.id ?? "";
-  return CHECKS.filter(
-    ({ event, find }) => event.startsWith("backup-") && find(cluster.view, id, cluster.nowMs) !== "well",
-  ).map(({ event }) => event);
+  return CATALOG.alertChecks
+    .filter(({ event, find }) => event.startsWith("backup-") && find(cluster.view, id, cluster.nowMs) !== "well")
+    .map(({ event }) => event);
 }
 
 async function followed({ deps }: BackupCluster): Promise<number> {

@@ -6,7 +6,6 @@ import { updateNode } from "../../../../../../manager/lifecycle/nodes/nodes.ts";
 import { planDrainMoves } from "../../../../../../manager/lifecycle/volumes/plan-moves.ts";
 import { simulateDrain } from "../../../../../../manager/features/simulation/dry-run.ts";
 import { systemClock } from "../../../../../../proto/base/clock.ts";
-import { silentLogger } from "../../../../../../proto/base/log.ts";
 import { storeReports } from "../../../../../../manager/mechanisms/volumes/reports.ts";
 import { defined } from "../../../../../../proto/base/assert.ts";
 import { seededRandom } from "../../../../../../proto/base/random.ts";
@@ -26,6 +25,7 @@ import {
   STOPPING,
 } from "../../../../../support/clusters/move-cluster.ts";
 import { local, specOf } from "../../../../../support/clusters/volume-cluster.ts";
+import { leaderDefaults } from "../../../../../support/clusters/leader-defaults.ts";
 
 const { ACTIVE, DRAIN } = NodeSpec_Availability;
 const DATA = local("data");
@@ -182,7 +182,7 @@ test("a drain spreads the node's homes as planned, and its flag lasts as long as
   for (const id of ["b", "c"]) cluster.setAvailability(id, ACTIVE);
   const source = defined(cluster.view.nodes.get("a"), "a");
   const drained = [{ ...source, spec: { ...source.spec, availability: DRAIN, drainMovesVolumes: true } }];
-  const options = { view: cluster.view, clock: systemClock, random: seededRandom(1), logger: silentLogger };
+  const options = { view: cluster.view, clock: systemClock, random: seededRandom(1), ...leaderDefaults() };
   const { moves } = await simulateDrain(options, drained, new AbortController().signal);
   const plan = planDrainMoves(cluster.view, drained, moves);
   assert.deepEqual(

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CHECKS } from "../../../../../../manager/features/alerts/detect.ts";
+import { CATALOG } from "../../../../../../manager/features/catalog.ts";
 import { dropVolumeWork } from "../../../../../../manager/features/state-backup/restore-volumes.ts";
 import { statusOf } from "../../../../../../manager/lifecycle/volumes/status.ts";
 import { copyOn } from "../../../../../../manager/mechanisms/volumes/copies.ts";
@@ -59,7 +59,7 @@ function restoredOnB(mount: Mount): EpochCluster {
 }
 
 function alertOf({ nowMs, view }: EpochCluster): string {
-  const finding = CHECKS.find(({ event }) => event === "volume-conflict")?.find(view, "data", nowMs);
+  const finding = CATALOG.alertChecks.find(({ event }) => event === "volume-conflict")?.find(view, "data", nowMs);
   return typeof finding === "object" ? finding.reason : "";
 }
 

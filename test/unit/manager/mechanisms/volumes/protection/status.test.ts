@@ -19,6 +19,7 @@ import { whatIfDeps } from "../../../../../support/clusters/whatif.ts";
 import { LOCAL } from "../../../../../support/manager/manager-group.ts";
 import { openWorld } from "../../../features/readiness/world.ts";
 import { arm, protectedCluster, unarmedCluster } from "./cluster.ts";
+import { CATALOG } from "../../../../../../manager/features/catalog.ts";
 
 const REF = { ref: "db" };
 
@@ -82,7 +83,7 @@ test("viewers see the problem without the node's error", async () => {
   cluster.settle();
   cluster.nowMs += 600_000;
   const reader = { user: normalizeUser(User.create()), view: cluster.view, nowMs: cluster.nowMs, request: REF };
-  const alerts = [...listAlerts(depsOf(cluster))].flatMap((page) => page.alerts);
+  const alerts = [...listAlerts({ ...CATALOG, ...depsOf(cluster) })].flatMap((page) => page.alerts);
   for (const shown of [
     RESPONSES.listClusterVolumes?.(reader)(await collectPages(listed(cluster))),
     RESPONSES.why?.(reader)(await why(depsOf(cluster), REF, LOCAL)),

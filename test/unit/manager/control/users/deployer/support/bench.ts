@@ -20,7 +20,7 @@ import { collectPages } from "../../../../../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../../../../../proto/rpc/stack-messages.ts";
 import { LOCAL, make } from "../../../../../../support/clusters/network-control.ts";
 import { StackCluster } from "../../../../../../support/clusters/stack-cluster.ts";
-import { OPERATIONS } from "../../../../../../../manager/app/leader/operations.ts";
+import { leaderDefaults } from "../../../../../../support/clusters/leader-defaults.ts";
 
 /** Any subset of a message's fields, at any depth. */
 export type Fields = Readonly<Record<string, unknown>>;
@@ -82,12 +82,11 @@ export class Bench extends StackCluster {
   /** The API for one call. */
   get ci(): ClusterControl {
     const deps: ControlDeps = {
-      operations: OPERATIONS,
+      ...leaderDefaults(),
       store: this.fake.store,
       clock: systemClock,
       random: this.#random,
       members: () => [],
-      playOut: () => Promise.resolve([]),
       rotateTokens: (rootCa) => rootCa,
       streams: { connect: () => assert.fail("no stream is wanted here") },
       ...this.deps,

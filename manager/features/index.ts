@@ -1,0 +1,35 @@
+// Everything that runs on the leader or answers a call of the cluster API, one line each. catalog.ts assembles them.
+
+export * as ca from "../mechanisms/ca/feature.ts";
+export * as orchestrator from "../mechanisms/orchestrator/feature.ts";
+export * as allocator from "../mechanisms/allocator/feature.ts";
+export * as scheduler from "../mechanisms/scheduler/feature.ts";
+export * as registries from "../lifecycle/registries/feature.ts";
+export * as nodes from "../lifecycle/nodes/feature.ts";
+export * as networks from "../lifecycle/networks/feature.ts";
+export * as routes from "../lifecycle/routes/feature.ts";
+export * as services from "../lifecycle/services/feature.ts";
+export * as stacks from "../lifecycle/stacks/feature.ts";
+export * as secrets from "../lifecycle/secrets/feature.ts";
+export * as volumes from "../lifecycle/volumes/feature.ts";
+export * as cluster from "../lifecycle/cluster/feature.ts";
+export * as membership from "../lifecycle/membership/feature.ts";
+export * as users from "../lifecycle/users/feature.ts";
+export * as migrations from "../lifecycle/migrations/feature.ts";
+export * as simulation from "./simulation/feature.ts";
+export * as streams from "./streams/feature.ts";
+export * as stats from "./stats/feature.ts";
+export * as autoscale from "./autoscale/feature.ts";
+export * as why from "./why/feature.ts";
+export * as volumeBackups from "./volume-backups/feature.ts";
+export * as oneOff from "./one-off/feature.ts";
+export * as networkDoctor from "./network-doctor/feature.ts";
+export * as imageTransfers from "./image-transfers/feature.ts";
+export * as events from "./events/feature.ts";
+export * as certificates from "./certificates/feature.ts";
+export * as alerts from "./alerts/feature.ts";
+export * as whatIf from "./whatif/feature.ts";
+export * as maintenance from "./maintenance/feature.ts";
+export * as imageChecks from "./image-checks/feature.ts";
+export * as readiness from "./readiness/feature.ts";
+export * as stateBackup from "./state-backup/feature.ts";

@@ -1,0 +1,59 @@
+// Registers the passes, calls and alert of stack deploys and expiries.
+
+import type { PassBasics, Worker, FeatureHandlers } from "../../mechanisms/registration/feature.ts";
+import type { RollbackDeps } from "../services/image.ts";
+import type { NodeReports } from "./unreachable.ts";
+import type { StagedPasses } from "../../mechanisms/registration/stages.ts";
+import { DeployPass } from "./rollout/deploy-pass.ts";
+import { CredentialsPass } from "./credentials-pass.ts";
+import { ExpiryPass } from "./expiry/pass.ts";
+import { DeletionPass } from "./expiry/deletion-pass.ts";
+import type { Store } from "../../persistence/store/store.ts";
+import { type Audit, auditExpiries } from "./expiry/audit.ts";
+import { type StackDeps, deployStack, removeStack, cancelDeployment } from "./requests/stacks.ts";
+import { watchDeployment } from "./requests/watch.ts";
+import { asHandler, paged } from "../../mechanisms/calls/handlers.ts";
+import { getStackVersions } from "./stored-files.ts";
+import { postponeExpiry } from "../services/ownership/stack-expiry.ts";
+import { listStackVolumes } from "./volumes.ts";
+import type { AlertCheck } from "../../mechanisms/registration/alert-check.ts";
+import { deployFailed } from "../../../proto/model/monitoring/conditions.ts";
+import { deploymentOf } from "./deployments.ts";
+import type { Operations } from "../../operations/blockers.ts";
+import { deploys } from "./rollout/operations.ts";
+
+export function passes(deps: PassBasics & RollbackDeps & NodeReports): StagedPasses {
+  const { newId } = deps;
+  return {
+    // A deploy stores its registry credentials once, and the services need them before their tasks are created.
+    deploys: [new DeployPass(newId, deps), new CredentialsPass(newId)],
+    expiry: [new ExpiryPass(newId), new DeletionPass(newId)],
+  };
+}
+
+export function workers(deps: { readonly store: Store; readonly audit?: Audit | undefined }): readonly Worker[] {
+  return [(signal) => auditExpiries(deps, signal)];
+}
+
+export function handlers(deps: StackDeps): FeatureHandlers {
+  const { store } = deps;
+  return {
+    deployStack: (requests, context) => deployStack(deps, requests, context),
+    removeStack: (request, context) => removeStack(deps, request, context),
+    cancelDeployment: (request, context) => cancelDeployment(deps, request, context),
+    watchDeployment: (request, { signal }) => watchDeployment(store, request, signal),
+    getStackVersions: asHandler((request) => getStackVersions(store.view(), request)),
+    postponeExpiry: ({ stack }) => store.update((tx) => postponeExpiry(tx, stack)).then(() => ({})),
+    listStackVolumes: paged(deps.clock, (request) => listStackVolumes(store.view(), request)),
+  };
+}
+
+export const operations: Operations = [deploys];
+
+export const alerts: readonly AlertCheck[] = [
+  {
+    event: "update-failed",
+    objectType: "stack",
+    find: (view, stack) => deployFailed(deploymentOf(view, { stack, requestId: "" })),
+  },
+];
