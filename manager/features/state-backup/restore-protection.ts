@@ -10,6 +10,7 @@ import { isNews, routeWrites } from "../../mechanisms/dispatcher/restore/route-w
 import { routerConfigOf } from "../../mechanisms/routing/entries.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import { awaitDownNodes, replacedNodes } from "./restore-hold.ts";
+import type { Write } from "../../mechanisms/dispatcher/batch-writer.ts";
 
 export async function restoreProtection(
   draft: Store,
@@ -32,11 +33,14 @@ export async function restoreProtection(
     for (const cluster of tx.clusters.all()) tx.clusters.update({ ...cluster, restoredProtection: undefined });
   });
   if (newer !== undefined) {
-    if (newer.encryption !== undefined) await draft.update(keepEncryption(newer.encryption));
+    const write = async (writes: readonly Write[]): Promise<void> => {
+      for (const each of writes) await draft.update(each);
+    };
+    if (newer.encryption !== undefined) await keepEncryption({ view: () => draft.view(), write }, newer.encryption);
     // A host that was away at the time of the backup may have missed a change that the backup has. What it knows may
     // then only tighten the routes' protection, not replace it.
     const mayBeOlder = newer.changedAtMs <= backupAtMs && (former === undefined || isDown(former));
-    for (const write of routeWrites(draft.view(), newer, mayBeOlder ? "narrow" : "replace")) await draft.update(write);
+    await write(routeWrites(draft.view(), newer, mayBeOlder ? "narrow" : "replace"));
   }
   if (hasRoutes) await awaitDownNodes(draft);
   // This comes last, because reports take what is written after `restoredAtMs` for a user's choice.

@@ -240,7 +240,7 @@ export class Dispatcher {
       // After a restore, the encryption that the node uses is stored before the node becomes ready, so that it never
       // gets a network table with less encryption than it has.
       if (store.view().nodes.get(nodeId)?.mayRejoin === true && request.encryption !== undefined)
-        await this.#writer.write([keepEncryption(request.encryption)]);
+        await keepEncryption({ view: () => store.view(), write: (all) => this.#writer.write(all) }, request.encryption);
       await this.#writer.write(wantsTasks ? [noteEndOfWait, ready] : [ready]);
       let reported: Pick<SessionMessage, "node" | "managers" | "hasMovingTasks" | "trust"> | undefined;
       let announced = new Set<string>();

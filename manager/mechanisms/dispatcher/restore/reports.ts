@@ -89,7 +89,10 @@ export class RestoreReports {
     const store = async (): Promise<void> => {
       const { nodeId } = session;
       if (lastPage.ingressEncrypted === true)
-        await this.#writer.write([keepEncryption({ dataPath: true, networks: [], tunnelPort: 0 })]);
+        await keepEncryption(
+          { view: () => this.#store.view(), write: (all) => this.#writer.write(all) },
+          { dataPath: true, networks: [], tunnelPort: 0 },
+        );
       const served = { nodeId, routes: report.routes, changedAtMs: lastPage.routesChangedAtMs ?? 0 };
       await this.#turns.run("", () =>
         this.#writer.write(reportedRouteWrites(this.#store.view(), served, this.#clock.now())),
