@@ -49,8 +49,8 @@ export const MANAGER_ORDER: readonly string[] = [
   "raft",
   ...within("persistence", ["store", "replication"]),
   "operations",
-  "passes",
   ...within("mechanisms", [
+    "passes",
     "calls",
     "registration",
     "addresses",
@@ -84,11 +84,11 @@ export const MANAGER_ORDER: readonly string[] = [
     "simulation",
     "streams",
     "stats",
+    "autoscale",
     "why",
     "volume-backups",
     "one-off",
     "network-doctor",
-    "autoscale",
     "image-transfers",
     "history",
     "events",
@@ -100,6 +100,8 @@ export const MANAGER_ORDER: readonly string[] = [
     "readiness",
     "state-backup",
     "autolock",
+    "index.ts",
+    "catalog.ts",
   ]),
   "control",
   ...within("app", ["leader", "rpc", "types.ts", "startup", "metrics", "manager.ts"]),
@@ -112,9 +114,8 @@ function within(group: string, entries: readonly string[]): readonly string[] {
 
 /** The passes and the rules that they share, which the simulator and `--plan` run on copies of the state. */
 const PURE_MANAGER_DIRECTORIES = [
-  "passes",
   "operations",
-  ...within("mechanisms", ["addresses", "placement", "volumes", "orchestrator", "allocator", "scheduler"]),
+  ...within("mechanisms", ["passes", "addresses", "placement", "volumes", "orchestrator", "allocator", "scheduler"]),
   ...within("lifecycle/stacks", ["rollout", "expiry"]),
 ];
 

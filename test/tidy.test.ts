@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEPLOY_ORDER, layerOf } from "./layers.ts";
+import { DEPLOY_ORDER, MANAGER_ORDER, layerOf } from "./layers.ts";
 import { type SourceFile, codeOnly, projectFiles, readSources } from "./support/source-tree.ts";
 
 /**
@@ -64,6 +64,24 @@ test("imports within deploy/ point downward", () => {
       .map((specifier) => `may not import ${specifier}: move what both need to a lower directory`);
   });
   assert.deepEqual(found, []);
+});
+
+test("imports within manager/ point downward", () => {
+  const rankOf = (path: string): number =>
+    MANAGER_ORDER.findIndex((entry) => `${path}/`.startsWith(`manager/${entry}/`));
+  const found = problems(({ imports, path }) => {
+    if (!path.startsWith("manager/")) return [];
+    if (rankOf(path) < 0) return ["has no entry in MANAGER_ORDER"];
+    return imports
+      .filter((specifier) => rankOf(specifier) > rankOf(path))
+      .map((specifier) => `may not import ${specifier}: move what both need to a lower directory, or inject it`);
+  });
+  assert.deepEqual(found, []);
+});
+
+test("a listing of manager/ shows its groups from high to low", () => {
+  const groups = [...new Set(MANAGER_ORDER.map((entry) => entry.split("/")[0]))].filter((name) => name !== "index.ts");
+  assert.deepEqual(groups.toReversed(), groups.toSorted());
 });
 
 test("pure layers use no clock, randomness or async code", () => {

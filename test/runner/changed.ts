@@ -18,7 +18,8 @@ export function changedFiles(base: string, cwd: string = ROOT): readonly string[
 }
 
 export function directoryOf(file: string): string {
-  return dirname(file).split("/").slice(0, 2).join("/");
+  const depth = file.startsWith("manager/features/") ? 3 : 2;
+  return dirname(file).split("/").slice(0, depth).join("/");
 }
 
 /** Returns undefined if the map lacks the file's directory. */

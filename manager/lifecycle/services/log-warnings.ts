@@ -14,6 +14,5 @@ export function logWarnings(view: ReadTx, spec: NormalizedServiceSpec): WarningT
         "the cluster has no Redis: logs stay on the nodes until 'tsswarm swarm update --redis-url-stdin --redis-worker-url-stdin' sets one",
       ),
     ];
-  if (container.logConfig === undefined) return [];
   return [];
 }
