@@ -31,7 +31,7 @@ import type { ImageLookupState } from "../lifecycle/users/images/lookup-state.ts
 import type { DashboardRoute } from "../mechanisms/routing/dashboard-route.ts";
 import type { UserDirectory } from "../lifecycle/users/directory.ts";
 import type { AuditedChange } from "../features/events/audit.ts";
-import type { Audit } from "../lifecycle/stacks/expiry/audit.ts";
+import type { Audit } from "../lifecycle/stacks/expiry-audit.ts";
 import type { ManagerMember } from "../persistence/replication/member-info.ts";
 import type { RestoreGroupRequest } from "../features/state-backup/request.ts";
 

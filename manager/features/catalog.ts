@@ -2,7 +2,7 @@
 
 import type { AlertCheck } from "../mechanisms/registration/alert-check.ts";
 import { ALERT_EVENTS } from "../../proto/model/monitoring/webhook.ts";
-import type { NewId, Pass } from "../passes/pass.ts";
+import type { NewId, Pass } from "../mechanisms/passes/pass.ts";
 import { TermState } from "../mechanisms/registration/term-state.ts";
 import { STAGES } from "../mechanisms/registration/stages.ts";
 import { hidingKeptTasks } from "../mechanisms/orchestrator/restore/hide-kept.ts";

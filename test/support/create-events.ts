@@ -1,6 +1,6 @@
 // Replays a small store as create events.
 
-import { Resync } from "../../manager/passes/resync.ts";
+import { Resync } from "../../manager/mechanisms/passes/resync.ts";
 import type { StoreEvent } from "../../manager/persistence/store/events.ts";
 import type { ReadTx } from "../../manager/persistence/store/tx.ts";
 

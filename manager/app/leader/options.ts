@@ -11,7 +11,7 @@ import type { ExchangeNonce } from "../../mechanisms/ca/tunnel-probe.ts";
 import type { QueryTag } from "../../../proto/model/image/tag-query.ts";
 import type { Repositories } from "../../../proto/model/volume/repository.ts";
 import type { ImageExporter } from "../../../proto/model/image/backup.ts";
-import type { Audit } from "../../lifecycle/stacks/expiry/audit.ts";
+import type { Audit } from "../../lifecycle/stacks/expiry-audit.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { Logger } from "../../../proto/base/log.ts";

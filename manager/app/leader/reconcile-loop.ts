@@ -12,7 +12,7 @@ import { DurationHistogram, type MetricFamily, counter } from "../../../proto/mo
 import type { StallSource } from "../../operations/stall-clock.ts";
 import { CanaryObserver } from "../../mechanisms/orchestrator/canary/observer.ts";
 import { OpenRequests } from "../../mechanisms/orchestrator/open-requests.ts";
-import { PassRunner } from "../../passes/pass-runner.ts";
+import { PassRunner } from "../../mechanisms/passes/pass-runner.ts";
 import type { RouterReports } from "../../mechanisms/routing/reports.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import { type PassDeps, leaderPasses } from "../../features/catalog.ts";

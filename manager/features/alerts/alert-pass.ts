@@ -4,10 +4,10 @@
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { Alert } from "../../../proto/gen/alerts.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
-import { type NewId, type Pass, visit } from "../../passes/pass.ts";
+import { type NewId, type Pass, visit } from "../../mechanisms/passes/pass.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
-import { WakeTimes } from "../../passes/wake-times.ts";
+import { WakeTimes } from "../../mechanisms/passes/wake-times.ts";
 import type { AlertCheck } from "../../mechanisms/registration/alert-check.ts";
 import { affectedObjects, subjectsOf } from "./subjects.ts";
 import { alertReason } from "./reason.ts";

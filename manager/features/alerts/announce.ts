@@ -5,7 +5,7 @@ import type { UnixMs } from "../../../proto/base/clock.ts";
 import { WebhookMessage } from "../../../proto/gen/alerts.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
 import { type NormalizedAlert, subscribesTo } from "../../../proto/model/monitoring/webhook.ts";
-import { type NewId, type Pass, earlier } from "../../passes/pass.ts";
+import { type NewId, type Pass, earlier } from "../../mechanisms/passes/pass.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";
 import { messageBody } from "./message.ts";

@@ -5,7 +5,7 @@ import type { UnixMs } from "../../../proto/base/clock.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { withReplicaCount } from "../../../proto/model/service/autoscale.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
-import { type Pass, type StepResult, visit } from "../../passes/pass.ts";
+import { type Pass, type StepResult, visit } from "../../mechanisms/passes/pass.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";
 import type { Advisor } from "./advisor.ts";

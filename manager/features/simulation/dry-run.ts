@@ -15,13 +15,13 @@ import { drainMovesVolumes, isMoveActive } from "../../../proto/model/volume/mov
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import type { DrainOutcome } from "./drain.ts";
 import { finishVolumeJobs } from "./dry-run-jobs.ts";
-import { PassRunner } from "../../passes/pass-runner.ts";
+import { PassRunner } from "../../mechanisms/passes/pass-runner.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import { KIND_NAMES, type Kind, type Objects } from "../../persistence/store/kinds.ts";
 import { Tables } from "../../persistence/store/tables.ts";
 import { Transactions } from "../../persistence/store/transaction.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
-import type { NewId, Pass } from "../../passes/pass.ts";
+import type { NewId, Pass } from "../../mechanisms/passes/pass.ts";
 
 export interface SimulationDeps {
   readonly clock: Clock;

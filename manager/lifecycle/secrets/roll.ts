@@ -8,7 +8,7 @@ import { mapReferences } from "../../mechanisms/secret-store/references.ts";
 import { versionsIn } from "../../mechanisms/secret-store/usage.ts";
 import { withTrafficCanary } from "../services/traffic-canary.ts";
 import { withSpecInCanary } from "../services/update-service.ts";
-import { type NewId, type Pass, type StepResult, visit } from "../../passes/pass.ts";
+import { type NewId, type Pass, type StepResult, visit } from "../../mechanisms/passes/pass.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import { addRevision } from "../../persistence/store/revisions.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";

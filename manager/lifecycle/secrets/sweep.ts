@@ -8,7 +8,7 @@ import { isTerminal } from "../../../proto/model/task/state.ts";
 import { specsOf } from "../../../proto/model/service/working-spec.ts";
 import { versionsIn } from "../../mechanisms/secret-store/usage.ts";
 import { needsVersions } from "../stacks/deployments.ts";
-import { type Pass, type StepResult, visit } from "../../passes/pass.ts";
+import { type Pass, type StepResult, visit } from "../../mechanisms/passes/pass.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 

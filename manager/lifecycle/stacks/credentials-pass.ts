@@ -10,7 +10,7 @@ import { Action, DeploymentState, StepKind, hasEnded } from "../../../proto/mode
 import { isPaused, isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { addServiceCredentials } from "../services/credentials.ts";
 import { TimerBuckets } from "../../mechanisms/orchestrator/timer-buckets.ts";
-import { type NewId, type Pass, type StepResult, visit } from "../../passes/pass.ts";
+import { type NewId, type Pass, type StepResult, visit } from "../../mechanisms/passes/pass.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import { liveService } from "../../persistence/store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";

@@ -9,7 +9,7 @@ import { CredentialsPass } from "./credentials-pass.ts";
 import { ExpiryPass } from "./expiry/pass.ts";
 import { DeletionPass } from "./expiry/deletion-pass.ts";
 import type { Store } from "../../persistence/store/store.ts";
-import { type Audit, auditExpiries } from "./expiry/audit.ts";
+import { type Audit, auditExpiries } from "./expiry-audit.ts";
 import { type StackDeps, deployStack, removeStack, cancelDeployment } from "./requests/stacks.ts";
 import { watchDeployment } from "./requests/watch.ts";
 import { asHandler, paged } from "../../mechanisms/calls/handlers.ts";

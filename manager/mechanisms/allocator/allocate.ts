@@ -10,7 +10,7 @@ import { isIngressPort } from "../../../proto/model/network/port.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { withTaskError } from "../../../proto/model/task/status.ts";
 import { withoutFirewall } from "../../../proto/model/task/version.ts";
-import { type NewId, type Pass, type StepResult, visit } from "../../passes/pass.ts";
+import { type NewId, type Pass, type StepResult, visit } from "../passes/pass.ts";
 import { RestoreGate, mayOpenGate } from "../placement/restore-gate.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";

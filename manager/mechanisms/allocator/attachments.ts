@@ -3,7 +3,7 @@
 
 import { parseAddress } from "../../../proto/base/ip.ts";
 import type { NormalizedAttachment } from "../../../proto/model/objects.ts";
-import type { StepResult } from "../../passes/pass.ts";
+import type { StepResult } from "../passes/pass.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 import type { AddressBook } from "./address-book.ts";
 import { chooseAddress, ownerName } from "./choose-addresses.ts";

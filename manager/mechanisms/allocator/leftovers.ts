@@ -6,7 +6,7 @@ import type { VirtualAddress } from "../../../proto/gen/networks.ts";
 import { EndpointSpec_Mode } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { isOnNetwork } from "../../../proto/model/task/networks.ts";
-import { earlier } from "../../passes/pass.ts";
+import { earlier } from "../passes/pass.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import { holdsAddresses } from "./address-book.ts";
 import { earlierPorts } from "./task-ports.ts";

@@ -7,7 +7,7 @@ import { HOST_DRIVER, NULL_DRIVER, OVERLAY_DRIVER } from "../../../proto/model/n
 import { type NormalizedNetwork, normalizeNetwork } from "../../../proto/model/objects.ts";
 import { withIpamDefaults } from "../../../proto/model/network/ipam.ts";
 import { INGRESS_VNI, firstFree, holdersOf, networkHolders } from "../addresses/subnets.ts";
-import type { NewId } from "../../passes/pass.ts";
+import type { NewId } from "../passes/pass.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 
 export const INGRESS_NAME = "ingress";

@@ -9,7 +9,7 @@ import { IMAGE_VOLUMES_MAX } from "../../../proto/model/image/volumes.ts";
 import { isMigrated } from "../../../proto/model/migrated.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { isKeptVolume, withKeptMounts, withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
-import { type NewId, type Pass, type Run, type StepResult, visit } from "../../passes/pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, visit } from "../passes/pass.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 import { wantsToRun, isTerminal } from "../../../proto/model/task/state.ts";

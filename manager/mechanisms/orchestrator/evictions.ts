@@ -8,7 +8,7 @@ import type { NormalizedService, NormalizedTask } from "../../../proto/model/obj
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { isServing, wantsToRun } from "../../../proto/model/task/state.ts";
 import { reportsClosedPorts } from "../../../proto/model/routes/port-deadline.ts";
-import type { NewId } from "../../passes/pass.ts";
+import type { NewId } from "../passes/pass.ts";
 import { LoadBook } from "../placement/load-book.ts";
 import { successorNode } from "./rebalance-plan.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";

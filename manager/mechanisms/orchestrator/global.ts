@@ -8,7 +8,7 @@ import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../..
 import { isGlobal, isJob, scheduleOf } from "../../../proto/model/service/mode.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { staysForCopy } from "../volumes/private-copies.ts";
-import { type NewId, type Pass, type Run, type StepResult, visit } from "../../passes/pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, visit } from "../passes/pass.ts";
 import { hasLostEncryption } from "../placement/encryption.ts";
 import { isAvailable } from "../placement/filters.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";

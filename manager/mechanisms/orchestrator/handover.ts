@@ -11,7 +11,7 @@ import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, currentPlan, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { isPlaceholder } from "../../../proto/model/volume/move.ts";
 import type { Stalls } from "../../operations/stall-clock.ts";
-import { type NewId, type Pass, type StepResult, type TimedRun, earlier, visit } from "../../passes/pass.ts";
+import { type NewId, type Pass, type StepResult, type TimedRun, earlier, visit } from "../passes/pass.ts";
 import { isAheadOfFollowed } from "../placement/followers.ts";
 import { predecessorOf, stopsBefore } from "../placement/standby.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";

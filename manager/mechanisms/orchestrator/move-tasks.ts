@@ -19,7 +19,7 @@ import {
 } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import { mountsAny } from "../../../proto/model/volume/storage.ts";
-import type { NewId, Pass, Run } from "../../passes/pass.ts";
+import type { NewId, Pass, Run } from "../passes/pass.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import { liveServiceNamed } from "../../persistence/store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";

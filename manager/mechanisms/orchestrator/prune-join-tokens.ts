@@ -1,7 +1,7 @@
 // Removes stored join tokens a day after they expire. Until then, a join with one is told why it fails.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
-import { type Pass, earlier } from "../../passes/pass.ts";
+import { type Pass, earlier } from "../passes/pass.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";
 

@@ -5,7 +5,7 @@
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
-import { type Pass, type StepResult, visit } from "../../passes/pass.ts";
+import { type Pass, type StepResult, visit } from "../passes/pass.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import { slotKey, parseSlotKey } from "../../persistence/store/slot-name.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";

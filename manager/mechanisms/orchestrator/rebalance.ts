@@ -8,13 +8,13 @@ import { REBALANCE_CAUSE, movesStopFirst } from "../../../proto/model/service/mo
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { isServing, wantsToRun } from "../../../proto/model/task/state.ts";
 import type { Stalls } from "../../operations/stall-clock.ts";
-import { type NewId, type Pass, type StepResult, visit } from "../../passes/pass.ts";
+import { type NewId, type Pass, type StepResult, visit } from "../passes/pass.ts";
 import { LoadBook } from "../placement/load-book.ts";
 import { whyImmovable, nextMove } from "./rebalance-plan.ts";
 import { predecessorOf } from "../placement/standby.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";
-import { WakeTimes } from "../../passes/wake-times.ts";
+import { WakeTimes } from "../passes/wake-times.ts";
 import { replaceTask, stopTask } from "./new-task.ts";
 import { isTerminatedOrLost } from "./slots.ts";
 import { progressAt } from "./update/failure.ts";

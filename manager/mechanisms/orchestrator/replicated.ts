@@ -12,7 +12,7 @@ import {
   isUpdateInProgress,
 } from "../../../proto/model/service/update-plan.ts";
 import { isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
-import { type NewId, type Pass, type Run, type StepResult, visit } from "../../passes/pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, visit } from "../passes/pass.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 import { mayHaveStaleCanaries, slotGroups } from "./canary/slots.ts";

@@ -8,7 +8,7 @@ import { extraRegistrationMs } from "../../../proto/model/registration.ts";
 import { restartPolicyOf } from "../../../proto/model/service/mode.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../../proto/model/volume/move.ts";
-import { type NewId, type Pass, type Run, type StepResult, visit } from "../../passes/pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, visit } from "../passes/pass.ts";
 import {
   hasBorrowedRoom,
   isMoving,
@@ -19,7 +19,7 @@ import {
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import { slotKey } from "../../persistence/store/slot-name.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
-import { WakeTimes } from "../../passes/wake-times.ts";
+import { WakeTimes } from "../passes/wake-times.ts";
 import { awaitsBootUntil } from "./host-shutdown.ts";
 import { NO_RESTARTS, mustWait, newTask, removeTask, replaceTask } from "./new-task.ts";
 import { isOutdated } from "../../../proto/model/task/outdated.ts";

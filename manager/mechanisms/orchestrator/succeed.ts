@@ -4,7 +4,7 @@
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { isTerminal, isServing } from "../../../proto/model/task/state.ts";
 import type { Stalls } from "../../operations/stall-clock.ts";
-import { type Pass, type StepResult, type TimedRun, earlier, visit } from "../../passes/pass.ts";
+import { type Pass, type StepResult, type TimedRun, earlier, visit } from "../passes/pass.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import { slotKey } from "../../persistence/store/slot-name.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";

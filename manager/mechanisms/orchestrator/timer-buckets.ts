@@ -1,7 +1,7 @@
 // Coarse timers for many keys: keys that are due at about the same time share a bucket and wake together.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
-import { earlier } from "../../passes/pass.ts";
+import { earlier } from "../passes/pass.ts";
 
 /** Maximum keys taken at once, which is as many as one run processes. */
 const TAKEN_MAX = 500;

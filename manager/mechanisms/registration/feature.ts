@@ -3,7 +3,7 @@
 // leader supplies them.
 
 import type { Logger } from "../../../proto/base/log.ts";
-import type { NewId } from "../../passes/pass.ts";
+import type { NewId } from "../passes/pass.ts";
 import type { ClusterControl } from "../calls/cluster-control.ts";
 import type { AlertCheck } from "./alert-check.ts";
 import type { StagedPasses } from "./stages.ts";

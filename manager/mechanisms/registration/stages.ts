@@ -2,7 +2,7 @@
 // one commit turn a new service into scheduled tasks. A feature's passes keep their order within a stage, but nothing may
 // depend on the order of two features there: add a stage instead.
 
-import type { Pass } from "../../passes/pass.ts";
+import type { Pass } from "../passes/pass.ts";
 
 export const STAGES = [
   // One step of a deploy may need an entire transaction, so nothing may have been written before it.

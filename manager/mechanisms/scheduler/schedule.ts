@@ -7,7 +7,7 @@ import { specOn } from "../../../proto/model/image/first-pull.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { withTaskError } from "../../../proto/model/task/status.ts";
-import type { Pass } from "../../passes/pass.ts";
+import type { Pass } from "../passes/pass.ts";
 import { candidateNodes, chooserFor } from "../placement/choose.ts";
 import { explainNoSuitableNode } from "../placement/filters.ts";
 import { LoadBook } from "../placement/load-book.ts";

@@ -12,7 +12,7 @@ import type {
 import { isJob, replicasOf } from "../../../proto/model/service/mode.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { isHostPath } from "../../../proto/model/volume/host-path.ts";
-import { type Pass, type StepResult, visit } from "../../passes/pass.ts";
+import { type Pass, type StepResult, visit } from "../passes/pass.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 import { copyId, copyOn, isHome, putCopies, withHome } from "./copies.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
-import { PassRunner } from "../../../manager/passes/pass-runner.ts";
+import { PassRunner } from "../../../manager/mechanisms/passes/pass-runner.ts";
 import { leaderPasses } from "../../../manager/features/catalog.ts";
 import { Store } from "../../../manager/persistence/store/store.ts";
 import type { ReadTx, WriteTx } from "../../../manager/persistence/store/tx.ts";

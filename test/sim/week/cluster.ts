@@ -7,7 +7,7 @@ import { createControl } from "../../../manager/control/create-control.ts";
 import { authoredStore, withAuthors } from "../../../manager/mechanisms/calls/authors.ts";
 import type { HistoryStore, HistoryStoreOptions } from "../../../manager/features/history/history-store.ts";
 import { leaderPasses } from "../../../manager/features/catalog.ts";
-import { PassRunner } from "../../../manager/passes/pass-runner.ts";
+import { PassRunner } from "../../../manager/mechanisms/passes/pass-runner.ts";
 import { createHistoryQueries } from "../../../manager/control/history/handlers.ts";
 import { Store } from "../../../manager/persistence/store/store.ts";
 import { type Clock, systemClock } from "../../../proto/base/clock.ts";

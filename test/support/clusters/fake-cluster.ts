@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { Advisor } from "../../../manager/features/autoscale/advisor.ts";
 import type { NodeReports } from "../../../manager/lifecycle/stacks/unreachable.ts";
 import type { RouterStates } from "../../../manager/mechanisms/routing/list.ts";
-import { PassRunner } from "../../../manager/passes/pass-runner.ts";
+import { PassRunner } from "../../../manager/mechanisms/passes/pass-runner.ts";
 import { leaderPasses } from "../../../manager/features/catalog.ts";
 import { allocateSubnets, poolsOf } from "../../../manager/mechanisms/addresses/subnets.ts";
 import { CanaryObserver } from "../../../manager/mechanisms/orchestrator/canary/observer.ts";

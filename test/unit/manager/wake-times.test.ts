@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import { earlier } from "../../../manager/passes/pass.ts";
-import { WakeTimes } from "../../../manager/passes/wake-times.ts";
+import { earlier } from "../../../manager/mechanisms/passes/pass.ts";
+import { WakeTimes } from "../../../manager/mechanisms/passes/wake-times.ts";
 
 const step = fc.record({
   action: fc.constantFrom("set", "set", "set", "delete", "advance"),

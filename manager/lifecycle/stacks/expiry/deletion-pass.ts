@@ -7,7 +7,7 @@ import type { VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
 import { isReplica } from "../../../../proto/model/volume/replica-health.ts";
-import { type NewId, type Pass, type Run, type StepResult, visit } from "../../../passes/pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, visit } from "../../../mechanisms/passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import { isOnDownNode } from "../../../persistence/store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
@@ -15,7 +15,7 @@ import { isHome } from "../../../mechanisms/volumes/copies.ts";
 import { awaitsFirstReport } from "../../../mechanisms/volumes/first-data.ts";
 import { createJob, hasFailed, hasSucceeded, isFinished } from "../../../mechanisms/volumes/jobs.ts";
 import { VolumeNames, currentAndPreviousMounts } from "../../../mechanisms/volumes/names.ts";
-import { WakeTimes } from "../../../passes/wake-times.ts";
+import { WakeTimes } from "../../../mechanisms/passes/wake-times.ts";
 
 const RETRY_MS = 30_000;
 /**

@@ -7,10 +7,10 @@ import { hasEnded } from "../../../../proto/model/service/stack.ts";
 import { endedByStackRemoval } from "../../services/ended-protection.ts";
 import { expiryOf, putExpiry } from "../../services/ownership/stack-expiry.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
-import { type NewId, type Pass, visit } from "../../../passes/pass.ts";
+import { type NewId, type Pass, visit } from "../../../mechanisms/passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
-import { WakeTimes } from "../../../passes/wake-times.ts";
+import { WakeTimes } from "../../../mechanisms/passes/wake-times.ts";
 import { TransactionFull, write } from "../rollout/turn.ts";
 import { type ExpiryRun, advanceExpired } from "./removal.ts";
 

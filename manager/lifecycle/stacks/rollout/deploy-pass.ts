@@ -5,7 +5,7 @@ import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { DeploymentState, STACK_LABEL, StepState, hasEnded } from "../../../../proto/model/service/stack.ts";
 import { isSuperseded, newestDeployment } from "../deployments.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
-import { type NewId, type Pass, type TimedRun, earlier, visit } from "../../../passes/pass.ts";
+import { type NewId, type Pass, type TimedRun, earlier, visit } from "../../../mechanisms/passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { ReachCheck } from "./reach-check.ts";

@@ -16,7 +16,7 @@ import { stateTimeoutMs, stepsOf } from "../deployments.ts";
 import type { Writer } from "../write-service.ts";
 import { resumed } from "../../services/steer-update.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
-import type { NewId, TimedRun } from "../../../passes/pass.ts";
+import type { NewId, TimedRun } from "../../../mechanisms/passes/pass.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 
 /** The transaction is full. Earlier writes are kept, and the next run continues. */

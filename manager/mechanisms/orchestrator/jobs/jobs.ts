@@ -7,10 +7,10 @@ import type { NormalizedService, NormalizedTask } from "../../../../proto/model/
 import { completionsOf, isJob, maxConcurrentOf, scheduleOf } from "../../../../proto/model/service/mode.ts";
 import { wantsToRun } from "../../../../proto/model/task/state.ts";
 import { isRehearsal } from "../../../../proto/model/recovery.ts";
-import { type NewId, type Pass, type Run, type StepResult, visit } from "../../../passes/pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, visit } from "../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
-import { WakeTimes } from "../../../passes/wake-times.ts";
+import { WakeTimes } from "../../passes/wake-times.ts";
 import { type JobRun, runOf } from "./run.ts";
 import { type ParsedSchedule, nextJobStatus, parseJobSchedule } from "./schedule.ts";
 import { NO_RESTARTS, newTask, removeTask, stopTask } from "../new-task.ts";

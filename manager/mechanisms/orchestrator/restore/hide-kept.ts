@@ -3,7 +3,7 @@
 
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../../../proto/model/restore.ts";
-import type { Pass } from "../../../passes/pass.ts";
+import type { Pass } from "../../passes/pass.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 
 export function hidingKeptTasks(pass: Pass): Pass {

@@ -8,7 +8,7 @@ import type { NormalizedService, NormalizedTask } from "../../../../proto/model/
 import { restoreHoldOf, keptTasks, unreportedNodes } from "../../../../proto/model/restore.ts";
 import { isJob } from "../../../../proto/model/service/mode.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
-import type { Pass } from "../../../passes/pass.ts";
+import type { Pass } from "../../passes/pass.ts";
 import { meetsPlacement } from "../../../../proto/model/service/placement.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";

@@ -9,7 +9,7 @@ import { slotLabel } from "../../../../proto/model/task/name.ts";
 import { isOutdated } from "../../../../proto/model/task/outdated.ts";
 import { isServing, wantsToRun } from "../../../../proto/model/task/state.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
-import { earlier } from "../../../passes/pass.ts";
+import { earlier } from "../../passes/pass.ts";
 import { isOnDownNode } from "../../../persistence/store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { type Slot, isFilled, slotsOf } from "../slots.ts";

@@ -7,7 +7,7 @@ import { TaskState, isServing, wantsToRun } from "../../../../proto/model/task/s
 import type { UpdatePlan } from "../../../../proto/model/service/update-plan.ts";
 import { endOf } from "../../../../proto/model/service/update-waits.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
-import { earlier } from "../../../passes/pass.ts";
+import { earlier } from "../../passes/pass.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { isExcluded } from "../../../../proto/model/task/outdated.ts";
 import { type Slot, isTerminatedOrLost } from "../slots.ts";

@@ -14,7 +14,7 @@ import {
   isUpdateInProgress,
 } from "../../../../proto/model/service/update-plan.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
-import { type NewId, type Pass, type Run, type StepResult, type TimedRun, visit } from "../../../passes/pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, type TimedRun, visit } from "../../passes/pass.ts";
 import { isAvailable } from "../../placement/filters.ts";
 import { isPausedByMove } from "../../placement/move-pause.ts";
 import { withKeptProtection } from "./kept-protection.ts";
@@ -27,7 +27,7 @@ import { servicesOn } from "../../volumes/replicas/desired.ts";
 import { copyId } from "../../volumes/copies.ts";
 import { withOwnCopies } from "../../volumes/kept-copies.ts";
 import { growthDeadlineOf, growthsOf } from "../../volumes/replicas/growth.ts";
-import { WakeTimes } from "../../../passes/wake-times.ts";
+import { WakeTimes } from "../../passes/wake-times.ts";
 import { isHeldByVolume } from "../../volumes/obstacle.ts";
 import { type CanaryObserver, LOOK_INTERVAL_MS } from "../canary/observer.ts";
 import { replaceableSlots, spareSlots } from "../canary/slots.ts";

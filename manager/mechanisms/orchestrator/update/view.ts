@@ -15,7 +15,7 @@ import { workingSpecOf } from "../../../../proto/model/service/working-spec.ts";
 import { isPlaceholder } from "../../../../proto/model/volume/move.ts";
 import { exclusiveMounts, isPerSlot } from "../../../../proto/model/volume/storage.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
-import { earlier } from "../../../passes/pass.ts";
+import { earlier } from "../../passes/pass.ts";
 import { sameButPlacement } from "../../../../proto/model/task/version.ts";
 import { isOnDownNode } from "../../../persistence/store/lookups.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";

@@ -8,7 +8,7 @@ import { nextAttemptAtMs } from "../../../../proto/model/volume/backup-health.ts
 import type { NormalizedBackupState, NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
 import { pausesBackups } from "../../../../proto/model/recovery.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
-import { type NewId, type Pass, earlier } from "../../../passes/pass.ts";
+import { type NewId, type Pass, earlier } from "../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { copyId } from "../copies.ts";

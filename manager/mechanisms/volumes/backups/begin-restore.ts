@@ -13,7 +13,7 @@ import { STACK_LABEL, withMeta } from "../../../../proto/model/service/stack.ts"
 import { taskName } from "../../../../proto/model/task/name.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { sizedOptionsOf } from "../../../../proto/model/volume/sized.ts";
-import type { NewId } from "../../../passes/pass.ts";
+import type { NewId } from "../../passes/pass.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { checkNoOperation } from "../epochs/busy.ts";
 import { createJob } from "../jobs.ts";

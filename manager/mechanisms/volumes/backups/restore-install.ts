@@ -8,7 +8,7 @@ import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import type { NormalizedVolumeRestore } from "../../../../proto/model/volume/objects.ts";
 import { isReplica } from "../../../../proto/model/volume/replica-health.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
-import type { NewId } from "../../../passes/pass.ts";
+import type { NewId } from "../../passes/pass.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { copyOn } from "../copies.ts";
 import { activateCopy, plannedActivation } from "../epochs/activate.ts";

@@ -7,7 +7,7 @@ import { restoreHoldOf } from "../../../../proto/model/restore.ts";
 import { awaitsActivation } from "../../../../proto/model/volume/epoch.ts";
 import type { NormalizedVolumeRestore } from "../../../../proto/model/volume/objects.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
-import { type NewId, type Pass, earlier } from "../../../passes/pass.ts";
+import { type NewId, type Pass, earlier } from "../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { copyOn } from "../copies.ts";

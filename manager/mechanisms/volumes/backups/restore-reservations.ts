@@ -4,7 +4,7 @@ import type { VolumeRestore } from "../../../../proto/gen/backups.ts";
 import { nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../../proto/model/objects.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
-import type { NewId } from "../../../passes/pass.ts";
+import type { NewId } from "../../passes/pass.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { createJob, hasFailed } from "../jobs.ts";
 import { affectedNodes } from "./restores.ts";

@@ -10,7 +10,7 @@ import {
   printBackupSchedule,
 } from "../../../../proto/model/volume/backup-schedule.ts";
 import type { NormalizedBackupState } from "../../../../proto/model/volume/objects.ts";
-import type { NewId } from "../../../passes/pass.ts";
+import type { NewId } from "../../passes/pass.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { isHome } from "../copies.ts";
 import { endedSchedulesOf } from "./ended-schedules.ts";

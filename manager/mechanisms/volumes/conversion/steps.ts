@@ -5,7 +5,7 @@ import type { UnixMs } from "../../../../proto/base/clock.ts";
 import type { ConvertWork } from "../../../../proto/gen/volume-jobs.ts";
 import { isServing } from "../../../../proto/model/task/state.ts";
 import { sizedOptions, sizedOptionsOf, storedOptions } from "../../../../proto/model/volume/sized.ts";
-import { type NewId, type Run, earlier } from "../../../passes/pass.ts";
+import { type NewId, type Run, earlier } from "../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { copyId } from "../copies.ts";

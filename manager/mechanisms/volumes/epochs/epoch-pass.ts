@@ -14,10 +14,10 @@ import {
   lineageOf,
 } from "../../../../proto/model/volume/epoch.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
-import { type NewId, type Pass, type Run, type StepResult, visit } from "../../../passes/pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, visit } from "../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
-import { WakeTimes } from "../../../passes/wake-times.ts";
+import { WakeTimes } from "../../passes/wake-times.ts";
 import { isHome, putCopies } from "../copies.ts";
 import { REMOVAL_MS } from "../jobs.ts";
 import { relativesOf } from "./blocked.ts";

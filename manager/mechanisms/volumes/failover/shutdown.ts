@@ -4,7 +4,7 @@ import type { UnixMs } from "../../../../proto/base/clock.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { isBeforeCommit } from "../../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../../proto/model/volume/objects.ts";
-import type { NewId } from "../../../passes/pass.ts";
+import type { NewId } from "../../passes/pass.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { operationOn } from "../epochs/busy.ts";
 import { OPEN_MOVES_MAX, newMove, openMoveCount } from "../moves/start.ts";

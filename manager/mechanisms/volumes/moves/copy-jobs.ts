@@ -8,7 +8,7 @@ import { awaitsActivation } from "../../../../proto/model/volume/epoch.ts";
 import { stagedIdOf } from "../../../../proto/model/volume/jobs.ts";
 import { isBeforeCommit } from "../../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeJob, NormalizedVolumeMove } from "../../../../proto/model/volume/objects.ts";
-import type { NewId } from "../../../passes/pass.ts";
+import type { NewId } from "../../passes/pass.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { copyId } from "../copies.ts";
 import { createJob, hasFailed, hasSucceeded } from "../jobs.ts";

@@ -7,7 +7,7 @@ import { VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
 import { drainMovesVolumes, hasMoveFailed, isMoveActive } from "../../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../../proto/model/volume/objects.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
-import { type NewId, type Pass, earlier } from "../../../passes/pass.ts";
+import { type NewId, type Pass, earlier } from "../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { spentJobsOf } from "./copy-jobs.ts";

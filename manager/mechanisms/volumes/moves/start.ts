@@ -6,7 +6,7 @@ import type { NormalizedNode } from "../../../../proto/model/objects.ts";
 import { withMeta } from "../../../../proto/model/service/stack.ts";
 import { isBeforeCommit, isMoveActive } from "../../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../../proto/model/volume/objects.ts";
-import type { NewId } from "../../../passes/pass.ts";
+import type { NewId } from "../../passes/pass.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { isHomeInUse } from "../copies.ts";
 import { type MoveGroup, groupsOn, servicesOf } from "./group.ts";

@@ -4,7 +4,7 @@ import type { UnixMs } from "../../../../proto/base/clock.ts";
 import type { Reason } from "../../../../proto/base/reason.ts";
 import type { NormalizedVolumeMove } from "../../../../proto/model/volume/objects.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
-import type { NewId } from "../../../passes/pass.ts";
+import type { NewId } from "../../passes/pass.ts";
 
 export interface MoveRun {
   readonly now: UnixMs;

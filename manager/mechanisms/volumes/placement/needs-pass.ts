@@ -4,7 +4,7 @@ import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { equalValues } from "../../../../proto/base/equal.ts";
 import type { NodeNeeds } from "../../../../proto/gen/volumes.ts";
 import type { NormalizedService, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
-import { type Pass, type StepResult, visit } from "../../../passes/pass.ts";
+import { type Pass, type StepResult, visit } from "../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { copyId, isHome } from "../copies.ts";

@@ -6,7 +6,7 @@ import type { LostNode, Recovery } from "../../../../proto/gen/recovery.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import type { NormalizedNode } from "../../../../proto/model/objects.ts";
 import { isAwaited, isRecovering, recoveryOf } from "../../../../proto/model/recovery.ts";
-import type { NewId, Pass } from "../../../passes/pass.ts";
+import type { NewId, Pass } from "../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { advanceVolume } from "./step.ts";

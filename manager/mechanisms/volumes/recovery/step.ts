@@ -7,7 +7,7 @@ import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { awaitsActivation } from "../../../../proto/model/volume/epoch.ts";
 import { ListedBackup } from "../../../../proto/gen/backup-control.ts";
-import type { NewId } from "../../../passes/pass.ts";
+import type { NewId } from "../../passes/pass.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { beginRestore } from "../backups/begin-restore.ts";
 import { isLost, isRestoring } from "../backups/restores.ts";

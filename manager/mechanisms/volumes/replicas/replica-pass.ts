@@ -9,15 +9,7 @@ import { lineageOf, awaitsCancellation } from "../../../../proto/model/volume/ep
 import { hasFailed } from "../../../../proto/model/volume/jobs.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
-import {
-  type NewId,
-  type Pass,
-  type Run,
-  type StepResult,
-  type TimedRun,
-  earlier,
-  visit,
-} from "../../../passes/pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, type TimedRun, earlier, visit } from "../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { ConversionSteps } from "../conversion/steps.ts";

@@ -9,7 +9,7 @@ import { pausesBackups } from "../../../../proto/model/recovery.ts";
 import { restoreHoldOf } from "../../../../proto/model/restore.ts";
 import type { NormalizedRestoreTest } from "../../../../proto/model/volume/objects.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
-import { type NewId, type Pass, earlier } from "../../../passes/pass.ts";
+import { type NewId, type Pass, earlier } from "../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { failureOf, jobDeadline } from "../backups/jobs.ts";

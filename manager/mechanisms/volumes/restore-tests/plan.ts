@@ -6,7 +6,7 @@ import { RestoreTestRun } from "../../../../proto/gen/restore-tests.ts";
 import { nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../../proto/model/objects.ts";
 import { sizedOptionsOf } from "../../../../proto/model/volume/sized.ts";
-import type { NewId } from "../../../passes/pass.ts";
+import type { NewId } from "../../passes/pass.ts";
 import { requiredLimits } from "../../placement/limits.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { noDestinationText, whyLocked } from "../backups/jobs.ts";

@@ -6,7 +6,7 @@ import type { RestoreTestSpec } from "../../../../proto/gen/backup-specs.ts";
 import type { BackupState } from "../../../../proto/gen/backups.ts";
 import type { RestoreTest } from "../../../../proto/gen/restore-tests.ts";
 import type { NormalizedRestoreTest } from "../../../../proto/model/volume/objects.ts";
-import type { NewId } from "../../../passes/pass.ts";
+import type { NewId } from "../../passes/pass.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { type TestKey, findTest, newTest, nextTestAtMs } from "./runs.ts";
 

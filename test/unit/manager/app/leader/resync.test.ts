@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { PassRunner } from "../../../../../manager/passes/pass-runner.ts";
-import { visit } from "../../../../../manager/passes/pass.ts";
-import { Resync } from "../../../../../manager/passes/resync.ts";
+import { PassRunner } from "../../../../../manager/mechanisms/passes/pass-runner.ts";
+import { visit } from "../../../../../manager/mechanisms/passes/pass.ts";
+import { Resync } from "../../../../../manager/mechanisms/passes/resync.ts";
 import { Store } from "../../../../../manager/persistence/store/store.ts";
 import { silentLogger } from "../../../../../proto/base/log.ts";
 import { Node, Service, Task } from "../../../../../proto/gen/objects.ts";

@@ -1,15 +1,15 @@
 // Runs the passes once, in order, in one transaction. Each pass sees the changes of earlier ones, and a failing pass
 // loses only its own changes. Pure, like the passes. reconcile-loop.ts decides when to run.
 
-import type { UnixMs } from "../../proto/base/clock.ts";
-import { errorText } from "../../proto/base/errors.ts";
-import type { Logger } from "../../proto/base/log.ts";
-import { DEFAULTS } from "../../proto/model/defaults.ts";
-import { StallClock, type StallSource, type Stalls } from "../operations/stall-clock.ts";
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import { errorText } from "../../../proto/base/errors.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { StallClock, type StallSource, type Stalls } from "../../operations/stall-clock.ts";
 import { type Pass, earlier } from "./pass.ts";
 import { Resync } from "./resync.ts";
-import type { StoreEvent } from "../persistence/store/events.ts";
-import type { ReadTx, WriteTx } from "../persistence/store/tx.ts";
+import type { StoreEvent } from "../../persistence/store/events.ts";
+import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 
 /** Changes per run: half a transaction, which keeps a run at about five milliseconds. */
 const CHANGES_MAX = DEFAULTS.transactionChangesMax / 2;

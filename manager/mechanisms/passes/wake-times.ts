@@ -1,7 +1,7 @@
 // The times at which a pass must revisit its objects. A binary heap keeps a run's cost independent of how many objects
 // are waiting, which during a drain is every task that moves.
 
-import type { UnixMs } from "../../proto/base/clock.ts";
+import type { UnixMs } from "../../../proto/base/clock.ts";
 
 interface Entry {
   readonly key: string;

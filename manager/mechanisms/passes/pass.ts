@@ -1,10 +1,10 @@
 // The interface of a pass, one reconciliation step of the leader. reconcile-loop.ts runs the passes in a fixed order in
 // one store transaction.
 
-import type { UnixMs } from "../../proto/base/clock.ts";
-import type { Stalls } from "../operations/stall-clock.ts";
-import type { StoreEvent } from "../persistence/store/events.ts";
-import type { WriteTx } from "../persistence/store/tx.ts";
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import type { Stalls } from "../../operations/stall-clock.ts";
+import type { StoreEvent } from "../../persistence/store/events.ts";
+import type { WriteTx } from "../../persistence/store/tx.ts";
 
 /** A pass is pure: it reads and writes only `tx`, uses no clock but `now`, and never waits. */
 export interface Pass {

@@ -2,9 +2,9 @@
 // a hundred thousand objects at once would block the event loop. A service's tasks directly follow it, so a pass that
 // checks the entire service for each task does so only once.
 
-import { type StoreEvent, createdEvent } from "../persistence/store/events.ts";
-import { KIND_NAMES } from "../persistence/store/kinds.ts";
-import type { ReadTx } from "../persistence/store/tx.ts";
+import { type StoreEvent, createdEvent } from "../../persistence/store/events.ts";
+import { KIND_NAMES } from "../../persistence/store/kinds.ts";
+import type { ReadTx } from "../../persistence/store/tx.ts";
 
 /** The cost of skipping an object, relative to emitting one. */
 const SKIP_COST = 0.1;

@@ -1,12 +1,12 @@
 // Writes the changes of expiries to the leader's audit log, because a stack expires without a call that could be
 // audited.
 
-import type { AuditEntry } from "../../../../proto/gen/audit.ts";
-import { hasExpired, printLifetime } from "../../../../proto/model/service/expiry.ts";
-import { splitAuthor } from "../../../../proto/model/users/user.ts";
-import type { StoreEvent } from "../../../persistence/store/events.ts";
-import type { Store } from "../../../persistence/store/store.ts";
-import { aborted } from "../../../../proto/base/abort.ts";
+import type { AuditEntry } from "../../../proto/gen/audit.ts";
+import { hasExpired, printLifetime } from "../../../proto/model/service/expiry.ts";
+import { splitAuthor } from "../../../proto/model/users/user.ts";
+import type { StoreEvent } from "../../persistence/store/events.ts";
+import type { Store } from "../../persistence/store/store.ts";
+import { aborted } from "../../../proto/base/abort.ts";
 
 export type Audit = (entry: Pick<AuditEntry, "user" | "action" | "target" | "detail">) => void;
 
