@@ -24,6 +24,12 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Move two stacks that share a network", "tsswarm migrate stack proxy shop"],
   ],
   "alert ls": [["List the services in a crash loop", "tsswarm alert ls --filter event=crash-loop"]],
+  "operation ls": [["See what is being done to a volume", "tsswarm operation ls --filter volume=shop_db"]],
+  "operation wait": [
+    ["Wait until no operation runs", "tsswarm operation wait"],
+    ["Wait for one, and fail unless it succeeds", "tsswarm operation wait move-3f9a1c2e"],
+  ],
+  "operation cancel": [["Roll back a deploy that is in progress", "tsswarm operation cancel deploy-7b01d4e9"]],
   "service ls": [["Find services with a newer image", "tsswarm service ls --outdated"]],
   "volume destination add": [
     [

@@ -70,6 +70,12 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
     load: async () => (await import("./system/alert.ts")).addAlert,
   },
   {
+    name: "operation",
+    group: MANAGEMENT,
+    description: "Manage long operations, such as deploys, drains and moves",
+    load: async () => (await import("./operation.ts")).addOperation,
+  },
+  {
     name: "capsule",
     group: MANAGEMENT,
     description: "Inspect the records of exited tasks",

@@ -8,14 +8,14 @@ import { isFromDaemon } from "./errors.ts";
 import type { OperationClient } from "./operation.ts";
 
 /** Long enough for an election or a daemon restart. */
-const OUTAGE_MS = 60_000;
+export const OUTAGE_MS = 60_000;
 const RETRY_MS = 250;
 
 export type Waiter = Pick<OperationClient, "clock" | "signal">;
 
 export interface OutageOptions {
-  /** How long calls may keep failing. */
-  readonly outageMs?: number;
+  /** How long calls may keep failing. A function is called after each failure. */
+  readonly outageMs?: number | (() => number);
   /** No earlier call has reached the daemon, so one that is not running is reported at once. */
   readonly isFirstCall?: boolean;
   /** Called before each retry. */
@@ -100,7 +100,8 @@ export async function follow<Value, Result>(
       if (!isReached) throw failure;
     }
     lostMs ??= clock.monotonicMs();
-    if (clock.monotonicMs() - lostMs >= (options.outageMs ?? OUTAGE_MS))
+    const { outageMs = OUTAGE_MS } = options;
+    if (clock.monotonicMs() - lostMs >= (typeof outageMs === "number" ? outageMs : outageMs()))
       throw options.outageError?.(failure) ?? failure;
     options.onOutage?.(failure);
     await clock.sleep(RETRY_MS, signal);

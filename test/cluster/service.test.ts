@@ -114,6 +114,20 @@ test("an update goes one slot at a time, each task stopped before its successor 
   for (const node of NODES) assert.equal((await ask(node))["version"], "2");
 });
 
+test("a drain that cannot finish is listed as an operation until it is cancelled, and a wait outlasts an update", async () => {
+  // Every node uses the host port, so the task of w1 has nowhere to go.
+  await lab.run("node", "update", "--availability", "drain", "w1");
+  assert.match(await lab.run("operation", "ls"), /^drain-\w{8} +drain +node w1 +1 task to /m);
+  const id = (await lab.run("operation", "ls", "-q", "--filter", "node=w1")).trim();
+  assert.equal(await lab.run("operation", "cancel", id), `${id}\n`);
+  const cancelled = await lab.tsswarm("m1", ["operation", "wait", id]);
+  assert.deepEqual([cancelled.code, cancelled.stderr], [1, `${id} (node w1) was cancelled\n`]);
+  await lab.untilRunning("web", 3);
+  await lab.run("service", "update", "--detach", "--force", "web");
+  await lab.run("operation", "wait");
+  assert.equal(await lab.run("service", "inspect", "--format", "{{.UpdateStatus.State}}", "web"), "completed\n");
+});
+
 test("service rm leaves no container, cgroup, mount or interface behind", async () => {
   const present = leftovers(lab.lab).join("\n");
   for (const kind of ["file", "control group", "interface", "process"])

@@ -52,6 +52,10 @@ const KINDS: Readonly<Record<string, NameQuery>> = {
     const { fetchRouting } = await import("../../client/queries/routes.ts");
     return (await fetchRouting({ ...context, signal }, [])).sites.map(({ name }) => name);
   },
+  operation: async (context, signal) => {
+    const { operations } = await (await context.control()).listOperations({}, { signal });
+    return operations.map(({ id }) => id);
+  },
   user: async (context, signal) => {
     const { users } = await collectPages((await context.control()).listUsers({}, { signal }));
     return users.map(({ spec }) => spec?.name);

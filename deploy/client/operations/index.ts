@@ -2,8 +2,12 @@
 
 export { addNode } from "./node/add/add.ts";
 export type { AddNodeProgress, AddNodeRequest, AddNodeStep, AddedNode } from "./node/add/request.ts";
+export { listOperations } from "../queries/operations.ts";
 export { type DrainProgress, type DrainRequest, drainNodes, planDrain } from "./node/drain.ts";
 export { type NodeUpdate, updateNode } from "./node/update.ts";
+export { type OperationCancellation, cancelOperation } from "./operation/cancel.ts";
+export type { OperationProgress } from "./operation/follow.ts";
+export { type OperationWait, waitForOperations } from "./operation/wait.ts";
 export { setRouteMaintenance } from "./route/maintenance.ts";
 export type { ServiceProgress } from "./service/change.ts";
 export { type SteerRequest, rebalanceServices, removeService, steerUpdate } from "./service/control.ts";

@@ -2,6 +2,7 @@
 
 import type { Stream, View } from "./common.ts";
 import type { CreateFileAction, SetFileAction } from "./files.ts";
+import type { CancelOperationAction } from "./operations.ts";
 import type { Failure } from "./protocol.ts";
 import type { StackAction } from "./stack-files.ts";
 import type { UserAccessAction, UserEdit } from "./users.ts";
@@ -82,6 +83,7 @@ export type Action =
   | SetFileAction
   | LabelsAction
   | NodeAction
+  | CancelOperationAction
   | StackAction
   | UserEdit
   | UserAccessAction

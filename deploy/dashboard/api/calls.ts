@@ -4,6 +4,7 @@ import type { ActionStreams, ActionViews } from "./actions.ts";
 import type { AlertViews } from "./alerts.ts";
 import type { AuditStreams } from "./audit.ts";
 import type { NodeStreams, NodeViews } from "./nodes.ts";
+import type { OperationViews } from "./operations.ts";
 import type { OverviewViews } from "./overview.ts";
 import type { PermissionViews } from "./permissions.ts";
 import type { ReadinessStreams, ReadinessViews } from "./readiness.ts";
@@ -22,6 +23,7 @@ import type { VolumeStreams, VolumeViews } from "./volumes.ts";
 export type Views = ActionViews &
   AlertViews &
   NodeViews &
+  OperationViews &
   OverviewViews &
   PermissionViews &
   ReadinessViews &

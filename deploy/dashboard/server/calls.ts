@@ -6,6 +6,7 @@ import { ACTION_STREAMS, ACTION_VIEWS } from "./views/actions.ts";
 import { ALERT_VIEWS } from "./views/alerts.ts";
 import { AUDIT_STREAMS } from "./views/audit.ts";
 import { NODE_VIEWS } from "./views/nodes.ts";
+import { OPERATION_VIEWS } from "./views/operations.ts";
 import { OVERVIEW_VIEWS } from "./views/overview.ts";
 import { PERMISSION_VIEWS } from "./views/permissions.ts";
 import { nodeFailure } from "./views/nodes/whatif.ts";
@@ -26,6 +27,7 @@ export const VIEWS: ViewHandlers<Omit<Views, "status">> = {
   ...ACTION_VIEWS,
   ...ALERT_VIEWS,
   ...NODE_VIEWS,
+  ...OPERATION_VIEWS,
   ...OVERVIEW_VIEWS,
   ...PERMISSION_VIEWS,
   ...READINESS_VIEWS,

@@ -10,6 +10,7 @@ import { FileDetails } from "../../../proto/gen/files.ts";
 import { LocalService } from "../../../proto/gen/local.ts";
 import { MaintenanceResponse, Maintenance_State } from "../../../proto/gen/maintenance.ts";
 import { Cluster, Node, NodeStatus_State, Service } from "../../../proto/gen/objects.ts";
+import { Operation, Operation_State } from "../../../proto/gen/operations.ts";
 import { RecoveryStatus } from "../../../proto/gen/recovery.ts";
 import { ListRoutesResponse } from "../../../proto/gen/routes.ts";
 import { DeploymentProgress } from "../../../proto/gen/stacks.ts";
@@ -113,6 +114,12 @@ function responses(
     FileDetails.create({ file: { spec: { name: "key" }, toUpdate: isDone ? [] : [SERVICE.id] } });
   const ended = writes.includes("cancelDeployment") ? DeploymentState.ROLLED_BACK : DeploymentState.COMPLETE;
   const maintained = writes.includes("endMaintenance") ? Maintenance_State.ROLLED_BACK : Maintenance_State.COMPLETED;
+  const outcome = writes.includes("cancelOperation") ? Operation_State.CANCELLED : Operation_State.SUCCEEDED;
+  const operation = Operation.create({
+    id: "move-1",
+    state: isDone ? outcome : Operation_State.RUNNING,
+    cancellable: true,
+  });
   return {
     version: () => ({ version: VERSION }),
     info: () => ({ isManager: true, clusterId: "cluster1" }),
@@ -156,6 +163,8 @@ function responses(
       MaintenanceResponse.create({
         maintenance: { upgrade: {}, state: isDone ? maintained : Maintenance_State.RUNNING },
       }),
+    listOperations: () => ({ operations: isDone ? [] : [operation] }),
+    getOperation: () => operation,
     getCluster: cluster,
     updateCluster: cluster,
     getUnlockKey: () => ({ key: "key", pending: isDone ? [] : [{ name: "m2", reachable: true }] }),

@@ -13,7 +13,7 @@ import { type OnProgress, type OperationClient, reportLabeled } from "../../oper
 
 const POLL_MS = 500;
 /** The client's own manager also reboots, or installs a package that crashes and then the previous one. */
-const OUTAGE_MS = 20 * 60_000;
+export const MAINTENANCE_OUTAGE_MS: number = 20 * 60_000;
 
 export interface StepProgress {
   readonly kind: "step";
@@ -37,7 +37,7 @@ export function followMaintenance(
   const options = {
     read: () => getMaintenance(client),
     everyMs: POLL_MS,
-    outageMs: OUTAGE_MS + 2 * (upgrade?.times?.timeoutMs ?? 0),
+    outageMs: MAINTENANCE_OUTAGE_MS + 2 * (upgrade?.times?.timeoutMs ?? 0),
     outageError: lostContact("see --status once they are back"),
   };
   return poll(client, options, ({ maintenance: current, warnings }) => {

@@ -54,6 +54,15 @@ export async function cancelDeploy(
   const control = await client.control();
   const { requestId } = await control.cancelDeployment({ stack: name, requestId: "" }, { signal: client.signal });
   onProgress({ kind: "accepted" });
+  await followRollback(client, { name, requestId, detach }, onProgress);
+}
+
+/** Follows a deploy that has been cancelled. An empty `requestId` selects the stack's latest. */
+export async function followRollback(
+  client: OperationClient,
+  { name, requestId, detach = false }: StackTarget & { readonly requestId: string },
+  onProgress: OnProgress<StackEvent>,
+): Promise<void> {
   // The planned steps are those of the deploy, and not of its rollback.
   const onStep = detach ? () => undefined : onProgress;
   const { deployment, warnings } = await watchSteps(client, { name, requestId, detach }, onStep);

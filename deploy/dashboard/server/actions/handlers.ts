@@ -1,6 +1,7 @@
 // The handler of each kind of action. One that is missing here does not compile.
 
 import type { Action } from "../../api/actions.ts";
+import { CANCEL_OPERATION } from "./cancel-operation.ts";
 import { fieldsOf, malformed } from "./fields.ts";
 import { CREATE_FILE } from "./file/create.ts";
 import { SET_FILE } from "./file/set.ts";
@@ -45,6 +46,7 @@ export const HANDLERS: Readonly<Record<Action["kind"], ActionHandler<Action>>> =
   "volume-restore": VOLUME_RESTORE,
   drain: AVAILABILITY,
   activate: AVAILABILITY,
+  "cancel-operation": CANCEL_OPERATION,
   "cancel-deploy": CANCEL_DEPLOY,
   "remove-stack": REMOVE_STACK,
   deploy: DEPLOY,

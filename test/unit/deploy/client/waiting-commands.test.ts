@@ -63,6 +63,9 @@ const ROWS: readonly Row[] = [
   ["system restore -", "fails", "system/wait", "system/restore"],
   ["system restore --apply", "fails"],
   ["system recover", "fails", "system/recover", "system/recover-start"],
+  ["operation wait", "fails", "operation/follow"],
+  ["operation wait move-1", "fails", "operation/wait"],
+  ["operation cancel move-1", "fails"],
   ["node reboot --all", "detaches"],
   ["system upgrade --rollback", "fails", "maintenance/follow"],
 ];

@@ -2,6 +2,7 @@
 
 import { preconditionError } from "../../../../../proto/base/errors.ts";
 import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
+import { cancellationEffect } from "../../../../client/describe/cancellation.ts";
 import { cancelDeploy } from "../../../../client/operations/stack/stop.ts";
 import type { StopAction } from "../../../api/stack-files.ts";
 import { readDeployment } from "../../views/stack-deployments.ts";
@@ -21,7 +22,7 @@ export const CANCEL_DEPLOY: ActionHandler<StopAction> = {
     if (deployment.state !== DeploymentState.DEPLOYING)
       throw preconditionError(`stack ${stack} has no deploy that can be cancelled`);
     return {
-      note: `The deploy by ${deployment.author} stops. What it changed is rolled back, and what it created is removed. Data that its tasks wrote to volumes stays.`,
+      note: `The deploy by ${deployment.author} stops. ${cancellationEffect({ kind: "deploy" })}`,
       dependsOn: deployment.id,
     };
   },

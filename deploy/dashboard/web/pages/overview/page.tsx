@@ -1,4 +1,4 @@
-// The overview: the cluster's summary, what needs attention, and the nodes with their tasks.
+// The overview: the cluster's summary, what needs attention, the running operations, and the nodes with their tasks.
 
 import "./overview.css";
 import type { VNode } from "preact";
@@ -14,6 +14,7 @@ import { useNodeHealth, withHealth } from "../nodes/node-state.tsx";
 import { Attention } from "./attention.tsx";
 import { NextSteps } from "./next-steps.tsx";
 import { NodeGrid } from "./node-grid.tsx";
+import { Operations } from "./operations.tsx";
 import { Summary } from "./summary.tsx";
 
 const STEPS_KEY = "tsswarm.next-steps";
@@ -37,6 +38,7 @@ export function OverviewPage(): VNode {
             <>
               <Summary overview={overview} nodes={nodes} health={health} usage={usage} />
               <Attention overview={overview} health={health} />
+              <Operations />
               {overview.services.total === 0 && steps}
               {overview.services.total === 0 && (
                 <Card isFlush>
