@@ -152,7 +152,7 @@ test("the package has only scripts, types, the dashboard's page and licenses, an
     components.filter((name) => ["commander", "koffi", "preact"].includes(name)),
     ["commander", "preact"],
   );
-  for (const name of ["@grpc/grpc-js", "@bufbuild/protobuf", "commander", "yaml", ...DASHBOARD_PACKAGES])
+  for (const name of ["@bufbuild/protobuf", "commander", "yaml", ...DASHBOARD_PACKAGES])
     assert.match(read("THIRD-PARTY-LICENSES"), new RegExp(`^${name} \\d`, "m"));
   for (const path of files.filter((each) => each.startsWith("lib/"))) assert.doesNotMatch(read(path), /koffi/);
 });
