@@ -14,7 +14,7 @@ import { httpHostsOf } from "../../proto/model/image/build-fetch.ts";
 import { longId } from "../engine/deps.ts";
 import { type TargetPlatform, platformText } from "../image/platform.ts";
 import { isNodeLocal } from "../image/registry/address-rule.ts";
-import type { LeasedImage } from "../image/store/build-store.ts";
+import type { PinnedImage } from "../image/store/build-store.ts";
 import { parseNewTag } from "../image/store/naming.ts";
 import { BuildCache } from "./cache/cache.ts";
 import { mountKey, recordKey } from "./cache/keys.ts";
@@ -53,7 +53,7 @@ export class ImageBuilder implements Builder {
   readonly #running = new Map<ChildAbort, Promise<BuildResult>>();
   readonly #queue = new BuildQueue();
   readonly #cgroups: UserCgroups;
-  readonly #previews = new BoundedMap<string, readonly LeasedImage[]>(PREVIEWS_MAX);
+  readonly #previews = new BoundedMap<string, readonly PinnedImage[]>(PREVIEWS_MAX);
 
   constructor(options: BuilderOptions) {
     this.#options = options;
@@ -108,7 +108,7 @@ export class ImageBuilder implements Builder {
     const request = await this.#cgroups.confine(given, held);
     const planId = request.output.kind === "image" ? request.output.planId : undefined;
     const used = held.use(this.#cache.use());
-    const lease = held.use(await images.building.lease(signal));
+    const pins = held.use(await images.building.openPins(signal));
     held.defer(() => removeTree(dir));
     const { restriction } = request;
     const forbids = restriction === undefined ? undefined : isNodeLocal;
@@ -132,7 +132,7 @@ export class ImageBuilder implements Builder {
       request,
       preview: planId === undefined ? undefined : new Preview(this.#previews, recordKey(request, planId)),
       used,
-      lease,
+      pins,
       files,
       workers,
       newDirectory,

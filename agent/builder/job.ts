@@ -5,7 +5,7 @@ import type { Random } from "../../proto/base/random.ts";
 import type { Semaphore } from "../../proto/base/semaphore.ts";
 import type { ContainerEngine } from "../engine/engine.ts";
 import type { CallLeader } from "../image/peers/tracker-client.ts";
-import type { LayerLease } from "../image/store/build-store.ts";
+import type { LayerPins } from "../image/store/build-store.ts";
 import type { Registries } from "../image/content.ts";
 import type { ImageStore } from "../image/store/image-store.ts";
 import type { Platform } from "../image/platform.ts";
@@ -36,7 +36,7 @@ export interface Job extends BuilderOptions, WorkGroup {
   readonly request: BuildRequest;
   readonly preview: Preview | undefined;
   readonly progress: Progress;
-  readonly lease: LayerLease;
+  readonly pins: LayerPins;
   readonly files: BuildFiles;
   readonly cache: BuildCache;
   readonly used: CacheUse;

@@ -8,7 +8,7 @@ import type { Connectivity, RouterOptions } from "./types.ts";
 /** Consecutive checks with a problem. They outlast an election, and the removal of a dead node's tasks. */
 const FAILURES_MAX = 4;
 /** How long after the last check HAProxy assumes that the daemon is gone. */
-const LEASE_MS = 15_000;
+const VALID_MS = 15_000;
 /** For each check. The routes share them equally. */
 const PROBES_MAX = 256;
 const MAP = mapFile("state");
@@ -29,7 +29,7 @@ export class RouterHealth {
 
   async check(connectivity: Connectivity, signal: AbortSignal): Promise<void> {
     const { clock, logger, process } = this.#options;
-    await this.#set(HEALTH_KEYS.lease, Math.ceil((clock.now() + LEASE_MS) / 1_000), signal);
+    await this.#set(HEALTH_KEYS.validUntil, Math.ceil((clock.now() + VALID_MS) / 1_000), signal);
     const problem = await this.#problem(connectivity, signal);
     this.#failures = problem === undefined ? 0 : this.#failures + 1;
     if (this.#failures === FAILURES_MAX) logger.warn(`the router's health URL fails, because ${problem}`);

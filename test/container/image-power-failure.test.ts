@@ -41,12 +41,12 @@ test("a build syncs only its blobs, including those of a base that was just pull
   const registry = new FakeOrigin();
   await pull(store, { root: registry.image([base]), origins: [registry] });
   assert.ok(!synced.has("incoming"), "a pull syncs no blob");
-  await using lease = await store.building.lease(signal);
-  const below = lease.image("registry.example/web:1")?.layers ?? [];
-  const layers = [...below, await lease.add(below, pieces(upper), signal)];
+  await using pins = await store.building.openPins(signal);
+  const below = pins.image("registry.example/web:1")?.layers ?? [];
+  const layers = [...below, await pins.add(below, pieces(upper), signal)];
   const rootfs = { type: "layers", diff_ids: layers.map(({ diffId }) => diffId) };
   const config = Buffer.from(JSON.stringify({ architecture: "amd64", os: "linux", rootfs }));
-  await lease.list({ config, layers }, { tags: ["built:1"] }, signal);
+  await pins.list({ config, layers }, { tags: ["built:1"] }, signal);
   assert.deepEqual([layers.length, settle.mock.callCount()], [2, 0]);
 
   const again = await openStore(afterPowerFailure(dir, synced));

@@ -68,10 +68,10 @@ export async function importCaches(
 }
 
 async function offersOf(job: Job, ref: string, platform: Platform): Promise<readonly CacheCandidate[]> {
-  const { lease, signal } = job;
+  const { pins, signal } = job;
   const { restriction } = job.request;
   const local = restriction === undefined ? ref : await restriction.images.tags.usableId(ref, signal);
-  const here = local === undefined ? undefined : lease.image(local);
+  const here = local === undefined ? undefined : pins.image(local);
   if (here !== undefined)
     return readOffers(
       here.configBytes,
@@ -139,10 +139,10 @@ async function push(
   ref: string,
   { layers, outcomes }: Parameters<typeof exportCache>[2],
 ): Promise<Descriptor> {
-  const { lease, hostPlatform, registries, signal } = job;
+  const { pins, hostPlatform, registries, signal } = job;
   const blobs = new Map<string, OutgoingBlob>();
   for (const layer of layers)
-    if (!blobs.has(layer.diffId)) blobs.set(layer.diffId, await lease.compressed(layer, signal));
+    if (!blobs.has(layer.diffId)) blobs.set(layer.diffId, await pins.compressed(layer, signal));
   const rootfs = { type: "layers", diff_ids: [...blobs.keys()] };
   const bytes = Buffer.from(
     JSON.stringify({ architecture: hostPlatform.architecture, os: hostPlatform.os, rootfs, [CACHE_FIELD]: outcomes }),

@@ -1,6 +1,6 @@
 // A build plan: the stages that the target needs, with all variables expanded, before any step runs.
 
-import type { LeasedImage } from "../../image/store/build-store.ts";
+import type { PinnedImage } from "../../image/store/build-store.ts";
 import type { ImageRunConfig } from "../../image/image-config.ts";
 import type { Platform } from "../../image/platform.ts";
 import type { SourceText } from "../dockerfile/types.ts";
@@ -32,7 +32,7 @@ export interface PlannedStage {
   readonly ignoresCache: boolean;
 }
 
-export interface BaseImage extends LeasedImage {
+export interface BaseImage extends PinnedImage {
   /** "docker.io/library/alpine:3" */
   readonly name: string;
 }

@@ -26,7 +26,7 @@ export async function takeSlot(
   await using held = new AsyncDisposableStack();
   const taken = withDeadline({ clock: deps.clock, ms: WAIT_MS, what, parent }, async (signal) => {
     held.use(await deps.queue.take(share, reason.resolve, signal));
-    if (share !== undefined) held.defer(await lease(deps, { buildId, share, onWait: reason.resolve }, signal));
+    if (share !== undefined) held.defer(await reserve(deps, { buildId, share, onWait: reason.resolve }, signal));
     return { isCached: false, id: "" };
   });
   const why = await Promise.race([reason.promise, taken]);
@@ -38,8 +38,8 @@ export async function takeSlot(
   return held.move();
 }
 
-/** Renews the lease until the returned function is called. */
-async function lease(
+/** Renews the reservation until the returned function is called. */
+async function reserve(
   { callLeader, clock }: Deps,
   {
     buildId,
@@ -60,7 +60,7 @@ async function lease(
   const report = (state: State): void => {
     const limit = { clock, ms: POLL_MS, what: "reporting a build" };
     last = withDeadline(limit, (until) => send(state, until)).catch((error: unknown) => {
-      // The build continues without a leader, and a lease that is not released expires.
+      // The build continues without a leader, and a reservation that is not released expires.
       if (!isSwarmError(error)) throw error;
     });
   };

@@ -55,7 +55,7 @@ export async function prepare(
 }
 
 /** Stores a layer. Returns undefined for an empty tar, which would only count against the image's layer limit. */
-export async function storeLayer({ lease, signal }: Job, below: Layers, tar: LayerTar): Promise<Layer | undefined> {
+export async function storeLayer({ pins, signal }: Job, below: Layers, tar: LayerTar): Promise<Layer | undefined> {
   const pieces = tar[Symbol.asyncIterator]();
   try {
     const first = await pieces.next();
@@ -64,7 +64,7 @@ export async function storeLayer({ lease, signal }: Job, below: Layers, tar: Lay
       yield first.value;
       yield* { [Symbol.asyncIterator]: () => pieces };
     };
-    return await lease.add(below, all(), signal);
+    return await pins.add(below, all(), signal);
   } finally {
     await pieces.return?.();
   }

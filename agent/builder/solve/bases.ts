@@ -17,7 +17,7 @@ import { imageDenied } from "../../../proto/model/users/images.ts";
 import type { Descriptor, Origin } from "../../image/content.ts";
 import { isSha256 } from "../../image/image-config.ts";
 import { type Platform, type TargetPlatform, platformText, runsOn } from "../../image/platform.ts";
-import type { LeasedImage, Layers } from "../../image/store/build-store.ts";
+import type { PinnedImage, Layers } from "../../image/store/build-store.ts";
 import { ProgressFeed } from "../../image/transfer/progress-feed.ts";
 import { PullProgress } from "../../image/transfer/pull-progress.ts";
 import { RegistryAccess } from "../../image/transfer/registry-access.ts";
@@ -40,7 +40,7 @@ export async function baseImage(job: Job, ref: string, platform: TargetPlatform)
   const name = reference === undefined ? ref : fullReference(reference);
   const prefix = isHost(job, platform) ? "" : `${platformText(platform)} `;
   return job.progress.internal(`[${prefix}internal] load metadata for ${name}`, async (shown) => {
-    const previewed = job.request.pull === true ? undefined : job.preview?.find(ref, platform, job.lease);
+    const previewed = job.request.pull === true ? undefined : job.preview?.find(ref, platform, job.pins);
     if (previewed !== undefined) return { ...previewed, name };
     const permitted = await permittedRef(job, ref, platform);
     const lookup = { ref: permitted, reference: referenceOf(permitted), platform, shown };
@@ -81,17 +81,17 @@ function isHost({ hostPlatform }: Job, platform: Platform): boolean {
   return platformText(platform) === platformText(hostPlatform);
 }
 
-async function find(job: Job, lookup: Lookup): Promise<LeasedImage | undefined> {
-  const { lease, request, signal, slots } = job;
+async function find(job: Job, lookup: Lookup): Promise<PinnedImage | undefined> {
+  const { pins, request, signal, slots } = job;
   const { platform, ref, reference, shown } = lookup;
   const mustPull = request.pull === true && reference !== undefined;
-  const local = lease.image(ref);
+  const local = pins.image(ref);
   const fits =
     local !== undefined && (runsOn(local.platform, platform) || (!platform.isExact && local.index === undefined));
   if (fits && !mustPull) return local;
   if (reference !== undefined && job.preview === undefined && isHost(job, platform) && (fits || local === undefined)) {
     await slots.run(() => pull(job, reference, shown), signal);
-    return lease.image(ref);
+    return pins.image(ref);
   }
   const fallback = mustPull ? undefined : local;
   // Only this digest was verified for a deployer. The local copy may have come with an index that lists anything.
@@ -118,7 +118,7 @@ async function pull(job: Job, reference: ImageReference, shown: StepReporter): P
 }
 
 /** Prefers the index of the local image, so that all platforms use the same version of it. */
-async function borrow(job: Job, lookup: Lookup, index: Descriptor | undefined): Promise<LeasedImage | undefined> {
+async function borrow(job: Job, lookup: Lookup, index: Descriptor | undefined): Promise<PinnedImage | undefined> {
   const { platform, reference } = lookup;
   const registry = reference === undefined ? undefined : await registryOf(job, reference);
   const origins = registry === undefined ? [] : [registry];
@@ -133,9 +133,9 @@ async function fetchToCache(
   job: Job,
   { platform, ref, shown }: Lookup,
   from: { readonly root: Descriptor; readonly origins: readonly Origin[] },
-): Promise<LeasedImage | undefined> {
+): Promise<PinnedImage | undefined> {
   const feed = new ProgressFeed();
-  const fetching = job.lease.borrow({ ...from, feed }, platform, job.signal);
+  const fetching = job.pins.borrow({ ...from, feed }, platform, job.signal);
   await showPull(
     feed.until(
       fetching.then(() => undefined),

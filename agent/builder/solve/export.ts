@@ -52,7 +52,7 @@ export async function exportBuild(job: Job, built: Built): Promise<Exported> {
 }
 
 async function exportImage(job: Job, built: Built, shown: StepReporter): Promise<Exported> {
-  const { engine, hostPlatform, lease, signal } = job;
+  const { engine, hostPlatform, pins, signal } = job;
   const { solved, tags } = built;
   for (const { platform, target } of solved.map(({ plan }) => plan))
     if (target.image !== undefined && !runsOn(target.image.platform, platform))
@@ -69,8 +69,8 @@ async function exportImage(job: Job, built: Built, shown: StepReporter): Promise
   const own = defined(matchingPlatforms(images, { ...hostPlatform, isExact: false })[0] ?? images[0], "an image");
   const naming = { tags, tagStacks: job.request.restriction?.images.claim(tags), isDryRun: job.preview !== undefined };
   const { digest, id, isNew } = await (images.length > 1
-    ? lease.listIndex({ images, own }, naming, signal)
-    : lease.list(own, naming, signal));
+    ? pins.listIndex({ images, own }, naming, signal)
+    : pins.list(own, naming, signal));
   if (job.preview !== undefined)
     return { imageId: id, preview: { ...keepPreview(job, { images, own, tags }), digest } };
   if (isNew) engine.events.publish({ type: "image", action: "create", id, attributes: { name: id } });
@@ -108,8 +108,8 @@ function keepPreview(
 }
 
 /** The blobs that a deployer's base images and caches name would otherwise leave the node with the next push. */
-async function checkLayers({ lease, request, signal }: Job, layers: Layers): Promise<void> {
-  if (request.restriction !== undefined) await lease.check(layers, signal);
+async function checkLayers({ pins, request, signal }: Job, layers: Layers): Promise<void> {
+  if (request.restriction !== undefined) await pins.check(layers, signal);
 }
 
 async function completeLayers(job: Job, images: readonly BuiltImage[], shown: StepReporter): Promise<void> {
@@ -118,7 +118,7 @@ async function completeLayers(job: Job, images: readonly BuiltImage[], shown: St
     return registryOrigin({ ...job, reference, loginsFor: () => buildCredentials(job, reference) });
   };
   if (
-    await job.lease.complete(
+    await job.pins.complete(
       images.flatMap(({ layers }) => layers),
       registryOf,
       job.signal,
@@ -149,7 +149,7 @@ async function exportFiles(
   { take }: BuildOutput & { readonly kind: "files" },
 ): Promise<void> {
   const { state } = defined(solved[0], "a platform");
-  const layers = [...job.lease.dirs(state.layers), await job.newDirectory()];
+  const layers = [...job.pins.dirs(state.layers), await job.newDirectory()];
   const root = { dir: await job.newDirectory(), layers, mounts: [], workingDir: "/", isReadOnly: true };
   // A complete tree can be read without mounting it.
   const view = job.storage?.trees === undefined ? await viewStopped(root, job.clock, job.signal) : undefined;

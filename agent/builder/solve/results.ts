@@ -39,15 +39,15 @@ export class Results {
   }
 
   async find(key: string, below: Layers, shown: StepReporter): Promise<StepResult | undefined> {
-    const { lease, request, signal } = this.#job;
+    const { pins, request, signal } = this.#job;
     for (const { blob, origins, outcome } of this.#offers(key)) {
       const { diffId } = outcome;
       if (diffId === "") return { outcome, layer: undefined, isCached: true };
-      if (blob === undefined || (origins.length === 0 && !lease.has(blob))) continue;
+      if (blob === undefined || (origins.length === 0 && !pins.has(blob))) continue;
       try {
         for (const origin of origins)
           await request.restriction?.images.verifyLayers(origin, [{ blob, diffId }], signal);
-        return { outcome, layer: await lease.stack(below, { blob, diffId, origins }, signal), isCached: true };
+        return { outcome, layer: await pins.stack(below, { blob, diffId, origins }, signal), isCached: true };
       } catch (error) {
         if (signal.aborted || !isSwarmError(error)) throw error;
         shown.warn(asWarning("build-cache", `ignoring cached layer: ${error.message}`));

@@ -100,7 +100,7 @@ export class Solver {
     { id: stateId, layers, stage }: Omit<State, "history"> & { readonly stage: PlannedStage },
     shown: StepReporter,
   ): Promise<StepResult> {
-    const { cache, clock, lease, signal, slots } = this.#job;
+    const { cache, clock, pins, signal, slots } = this.#job;
     const { plan, results } = this.#options;
     const { ignoresCache } = stage;
     const before = { id: stateId, platform: stagePlatform(stage) };
@@ -125,7 +125,7 @@ export class Solver {
             states.map((state) => state.id),
           );
     const run = async (): Promise<StepResult> => {
-      const tar = await make({ layers: lease.dirs(layers), epochS: plan.epochS }, { platform: before.platform, shown });
+      const tar = await make({ layers: pins.dirs(layers), epochS: plan.epochS }, { platform: before.platform, shown });
       const layer = tar === undefined ? undefined : await storeLayer(this.#job, layers, tar);
       return {
         layer,
@@ -191,7 +191,7 @@ export class Solver {
 
   async #tree(source: Source): Promise<Tree> {
     if (typeof source === "string") return this.#options.context(source);
-    return { kind: "layers", layers: this.#job.lease.dirs((await this.#built(source)).layers) };
+    return { kind: "layers", layers: this.#job.pins.dirs((await this.#built(source)).layers) };
   }
 
   #ready(source: Source): Promise<unknown> {

@@ -30,7 +30,7 @@ export interface Layer extends RetainedLayer {
 /** Lowest first. */
 export type Layers = readonly Layer[];
 
-export interface LeasedImage extends Pick<StoredImage, "id" | "configBytes" | "document"> {
+export interface PinnedImage extends Pick<StoredImage, "id" | "configBytes" | "document"> {
   readonly layers: Layers;
   readonly platform: Platform;
   /** The index that lists the image, if there is one. */
@@ -70,9 +70,9 @@ export class BuildStore {
     this.#check = new LayerCheck(store.storage.content);
   }
 
-  async lease(signal: AbortSignal): Promise<LayerLease> {
+  async openPins(signal: AbortSignal): Promise<LayerPins> {
     await this.#store.storage.recovered(signal);
-    return new LayerLease(this.#store, this.#check);
+    return new LayerPins(this.#store, this.#check);
   }
 
   /** The size of the blob plus that of the unpacked layer. */
@@ -98,7 +98,7 @@ export class BuildStore {
 }
 
 /** Pins everything that one build has used or created until it is disposed of, even if the image is removed. */
-export class LayerLease implements AsyncDisposable {
+export class LayerPins implements AsyncDisposable {
   readonly #store: BuildStoreDeps;
   readonly #storage: ImageStorage;
   readonly #unpins: (() => void)[] = [];
@@ -113,7 +113,7 @@ export class LayerLease implements AsyncDisposable {
     this.#storage = store.storage;
   }
 
-  image(ref: string): LeasedImage | undefined {
+  image(ref: string): PinnedImage | undefined {
     const image = findImage(this.#storage.images, ref)?.image;
     if (image === undefined) return undefined;
     const layers = layersOf(image, this.#storage).map((own, index) => {
@@ -142,7 +142,7 @@ export class LayerLease implements AsyncDisposable {
     from: { readonly root: Descriptor; readonly origins: readonly Origin[]; readonly feed: ProgressFeed },
     platform: Platform,
     signal: AbortSignal,
-  ): Promise<LeasedImage | undefined> {
+  ): Promise<PinnedImage | undefined> {
     const { feed, origins, root } = from;
     const storage = this.#storage;
     const chosen = await chooseImage(

@@ -35,8 +35,8 @@ export function mapFile(name: MapName): string {
   return `${name}.map`;
 }
 
-/** Keys of the state map that health.ts sets at run time, and that no plan has. The lease's value is a Unix time in seconds. */
-export const HEALTH_KEYS = { failing: "failing", lease: "lease" } as const;
+/** Keys of the state map that health.ts sets at run time, and that no plan has. `validUntil` holds a Unix time in seconds. */
+export const HEALTH_KEYS = { failing: "failing", validUntil: "lease" } as const;
 
 /** In place of a list's name. */
 export const NO_ALLOW_LIST = "-";

@@ -9,7 +9,7 @@ import type { Caller } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { findNode } from "../../lifecycle/nodes/nodes.ts";
 import type { SharingCall } from "../../mechanisms/dispatcher/images/sources.ts";
-import { BuildLeases } from "../../lifecycle/users/images/build-leases.ts";
+import { BuildReservations } from "../../lifecycle/users/images/build-reservations.ts";
 import { trustsRegistry } from "../../lifecycle/users/images/rights.ts";
 import { type TransferDeps, awaitReports, transferImage } from "./transfer.ts";
 
@@ -21,7 +21,7 @@ const TAGS_MS = 5_000;
 
 export function deployerImageHandlers(deps: TransferDeps): DeployerImageHandlers {
   const { clock, sources, store } = deps;
-  const leases = new BuildLeases(clock);
+  const reservations = new BuildReservations(clock);
   const startMs = clock.monotonicMs();
   const hasTags = (): boolean =>
     clock.monotonicMs() - startMs >= TAGS_MS ||
@@ -38,7 +38,7 @@ export function deployerImageHandlers(deps: TransferDeps): DeployerImageHandlers
     trustsRegistry: (request) => Promise.resolve({ trusted: trustsRegistry(store.view(), request) }),
     leaseBuildSlot: (request, { caller }) => {
       requireManager(caller);
-      return Promise.resolve({ granted: leases.update(request) });
+      return Promise.resolve({ granted: reservations.update(request) });
     },
     listTags: async ({ tag: name }, { caller, signal }) => {
       const callerId = requireManager(caller);

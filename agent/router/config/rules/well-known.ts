@@ -13,7 +13,7 @@ export const WELL_KNOWN: readonly string[] = [
   `${respond(503, "cut off from the cluster")} if health { str(${HEALTH_KEYS.failing}),${STATE} -m found }`,
   // Without its daemon, a router is healthy until it fails to connect a request to any task.
   "http-after-response set-var(proc.unreached) date if { status 503 } { var(txn.start) -m found } !{ var(txn.ms) -m found } !empty",
-  `${respond(503, "outdated")} if health { str(${HEALTH_KEYS.lease}),${STATE},sub(proc.unreached) -m int lt 0 }`,
+  `${respond(503, "outdated")} if health { str(${HEALTH_KEYS.validUntil}),${STATE},sub(proc.unreached) -m int lt 0 }`,
   `${respond(200, "ok")} if health`,
   `acl challenge var(txn.path) -m reg '^${CHALLENGE_PATH}[A-Za-z0-9_-]+$'`,
   "http-request set-var(txn.token) path,field(4,/,0) if challenge",

@@ -5,7 +5,7 @@ import { setMaxListeners } from "node:events";
 import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 import { BuildQueue } from "../../../../agent/builder/share/queue.ts";
-import { BuildLeases } from "../../../../manager/lifecycle/users/images/build-leases.ts";
+import { BuildReservations } from "../../../../manager/lifecycle/users/images/build-reservations.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { BuildSlotRequest_State as State } from "../../../../proto/gen/blobs.ts";
 
@@ -46,11 +46,11 @@ test("deployers leave room for admins, take turns, and wait in a bounded queue t
   assert.equal(started.length, 7);
 });
 
-test("a lease ends with its build or its manager, and a new leader first learns of running builds", () => {
+test("a reservation ends with its build or its manager, and a new leader first learns of running builds", () => {
   let nowMs = 0;
-  const leases = new BuildLeases({ ...systemClock, monotonicMs: () => nowMs });
+  const reservations = new BuildReservations({ ...systemClock, monotonicMs: () => nowMs });
   const send = (buildId: string, state: State, userId = "ci"): boolean =>
-    leases.update({ buildId, state, userId, limit: 1 });
+    reservations.update({ buildId, state, userId, limit: 1 });
   assert.equal(send("b", State.WAITING), false);
   nowMs = 5_000;
   send("a", State.RUNNING);
