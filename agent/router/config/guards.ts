@@ -1,5 +1,5 @@
 // Patterns for the requests that a task might read as a guarded path although they match another route. A guard is an
-// allow-list, authentication, a limit or maintenance. rules/ambiguity.ts builds the text that the patterns match.
+// allow-list, authentication, a limit or maintenance mode. rules/ambiguity.ts builds the text that the patterns match.
 
 import { DEFAULT_HOST, wildcardOf } from "../../../proto/model/routes/hosts.ts";
 import { NO_GUARD } from "./maps.ts";

@@ -1,7 +1,7 @@
 // The `tsswarm route` commands. Routes are changed through their services.
 
 import type { Command } from "commander";
-import { setRouteMaintenance } from "../../client/operations/route/maintenance.ts";
+import { setRouteMaintenance } from "../../client/operations/route/maintenance-mode.ts";
 import { type Context, print } from "../context.ts";
 import { FORMAT_HELP, collectFilter } from "../options.ts";
 import { printing } from "../progress.ts";

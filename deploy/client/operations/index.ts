@@ -8,7 +8,7 @@ export { type NodeUpdate, updateNode } from "./node/update.ts";
 export { type OperationCancellation, cancelOperation } from "./operation/cancel.ts";
 export type { OperationProgress } from "./operation/follow.ts";
 export { type OperationWait, waitForOperations } from "./operation/wait.ts";
-export { setRouteMaintenance } from "./route/maintenance.ts";
+export { setRouteMaintenance } from "./route/maintenance-mode.ts";
 export type { ServiceProgress } from "./service/change.ts";
 export { type SteerRequest, rebalanceServices, removeService, steerUpdate } from "./service/control.ts";
 export { type CreateRequest, createService, planCreateService } from "./service/create.ts";

@@ -58,7 +58,7 @@ export interface RemoveServiceAction {
   readonly service: string;
 }
 
-export interface MaintenanceAction {
+export interface MaintenanceModeAction {
   readonly kind: "maintenance";
   readonly service: string;
   readonly route: string;
@@ -78,7 +78,7 @@ export interface NodeAction {
 export type Action =
   | ServiceAction
   | RemoveServiceAction
-  | MaintenanceAction
+  | MaintenanceModeAction
   | CreateFileAction
   | SetFileAction
   | LabelsAction

@@ -20,7 +20,7 @@ export interface RouteRow {
   /** Empty for the dashboard's route and the cluster's redirects. */
   readonly service: string;
   /** Set if the route can be edited. `stack` is empty outside a stack. */
-  readonly editable?: { readonly stack: string; readonly isInMaintenance: boolean } | undefined;
+  readonly editable?: { readonly stack: string; readonly isInMaintenanceMode: boolean } | undefined;
   readonly isRedirect?: boolean;
   readonly port: number;
   /** As in `--route`. */

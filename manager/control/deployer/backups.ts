@@ -84,7 +84,7 @@ function accessOf(deps: BackupDeps, user: NormalizedUser): BackupAccess {
       );
     },
     requireTest: (view, plan) => checkTest(new Review(view, user), plan),
-    requireMaintenance: ({ action }) => {
+    requireHousekeeping: ({ action }) => {
       if (action !== undefined && action.$case !== "remove")
         requirePermission(user, ["admin", `volume destination ${action.$case}`, "backups"]);
     },

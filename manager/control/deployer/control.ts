@@ -15,7 +15,7 @@ import type { ClusterControl } from "../../mechanisms/calls/cluster-control.ts";
 import { type ControlDeps, createControl } from "../create-control.ts";
 import { findNetwork } from "../../lifecycle/networks/networks.ts";
 import { type PlanDeps, planService } from "../../features/simulation/plan.ts";
-import { findRoute } from "../../lifecycle/routes/maintenance.ts";
+import { findRoute } from "../../lifecycle/routes/maintenance-mode.ts";
 import { findFile } from "../../mechanisms/secret-store/stored.ts";
 import { fileKindName } from "../../mechanisms/validation/secrets.ts";
 import { findService } from "../../lifecycle/services/services.ts";

@@ -12,7 +12,7 @@ import type { RepositoryActivity } from "../volume-backups/repository/activity.t
 import { checkRepository } from "../volume-backups/repository/check.ts";
 import { cleanUp } from "../volume-backups/repository/cleanup.ts";
 import { outcomeOf } from "../volume-backups/repository/outcome.ts";
-import { type Maintenance, destinationOf, whyNeeded } from "../volume-backups/repository/turns.ts";
+import { type Housekeeping, destinationOf, whyNeeded } from "../volume-backups/repository/turns.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import { WorkerLoop } from "../../persistence/store/worker-loop.ts";
@@ -28,7 +28,7 @@ export interface BackupWorkerOptions extends StateBackupDeps {
 
 /** Pause after a failed commit or check. */
 const RETRY_MS = 30_000;
-/** How long maintenance may wait for restores and locks before that is reported. */
+/** How long housekeeping may wait for restores and locks before that is reported. */
 const WAIT_MS = 6 * 3_600_000;
 /** How often a check that is due, but has to wait, is considered again. */
 const TICK_MS = 60_000;
@@ -91,7 +91,7 @@ export class BackupWorker {
     const { clock, store } = this.#options;
     const { id } = destination;
     const { damaged, full } = this.#troubled;
-    const start = (kind: string, action: (work: Maintenance) => Promise<void>): void =>
+    const start = (kind: string, action: (work: Housekeeping) => Promise<void>): void =>
       this.#loop.start(`${id}/${kind}`, (signal) =>
         action({ ...this.#options, destinationId: id, waitMs: WAIT_MS, signal }).catch((error: unknown) => {
           // Work whose result was not committed is still due.
@@ -121,7 +121,7 @@ export class BackupWorker {
       });
   }
 
-  async #backUp(work: Maintenance, running: NormalizedBackupState): Promise<void> {
+  async #backUp(work: Housekeeping, running: NormalizedBackupState): Promise<void> {
     const { repositoryActivity, destinationId, signal, store } = work;
     const change = (next: (state: NormalizedBackupState, now: UnixMs) => NormalizedBackupState): Promise<void> =>
       store.update((tx) => {

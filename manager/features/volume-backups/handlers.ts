@@ -34,7 +34,7 @@ import {
   repositoryOf,
 } from "../../mechanisms/volumes/backups/find-destination.ts";
 import { listBackupStates, listBackups } from "./list.ts";
-import { maintainDestination } from "./repository/handler.ts";
+import { runHousekeeping } from "./repository/handler.ts";
 import { restoreVolumes } from "./restore-many.ts";
 import { cancelRestoreTest, scheduleRestoreTest, startRestoreTest } from "./restore-tests.ts";
 import { cancelRestore, restoreVolume } from "./restore.ts";
@@ -62,7 +62,7 @@ export function backupHandlers(deps: BackupDeps & NodeQueryDeps): Pick<ClusterCo
     listBackupDestinations: (_request, context) =>
       yieldBetweenPages(listDestinations(store.view(), context), { clock, signal: context.signal }),
     removeBackupDestination: ({ ref }, context) => removeDestination(deps, ref, context),
-    maintainBackupDestination: (request, { signal }) => maintainDestination(deps, request, signal),
+    maintainBackupDestination: (request, { signal }) => runHousekeeping(deps, request, signal),
     setBackupSchedule: (request) => store.update((tx) => setSchedule(tx, request)),
     dismissBackupAlerts: (request) => dismissAlerts(deps, request),
     startBackup: (request, { signal }) => startBackup(deps, request, signal),

@@ -33,7 +33,7 @@ export interface BackupAccess {
   /** If the caller has a limit, returns a function that throws PermissionDenied unless another backup fits. */
   readonly admitBackup: (signal: AbortSignal) => Promise<((view: ReadTx) => void) | undefined>;
   /** Both throw PermissionDenied. `isOwn` says that this destination made the backup. */
-  readonly requireMaintenance: (request: MaintenanceRequest) => void;
+  readonly requireHousekeeping: (request: MaintenanceRequest) => void;
   readonly requireRemoval: (backup: StoredBackup & { readonly isOwn: boolean }) => void;
   /** Returns a function that maps a volume's name and label to the caller's stack, or to undefined. */
   readonly stacksOf: (view: ReadTx) => (volume: string, label: string) => string | undefined;

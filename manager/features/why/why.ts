@@ -6,7 +6,7 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { RefRequest, WhyResponse, WhyTask } from "../../../proto/gen/control.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
-import { isInMaintenance, routeName, routesOf } from "../../../proto/model/routes/routes.ts";
+import { isInMaintenanceMode, routeName, routesOf } from "../../../proto/model/routes/routes.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { isPerSlot, mountedBy } from "../../../proto/model/volume/storage.ts";
 import { TaskState, isFailed, wantsToRun } from "../../../proto/model/task/state.ts";
@@ -160,7 +160,7 @@ function volumeNotes(view: ReadTx, tasks: readonly NormalizedTask[]): readonly s
 function routeNotes(view: ReadTx, service: NormalizedService): readonly string[] {
   return routesOf(service.spec).flatMap((route) => {
     const name = routeName(route);
-    if (isInMaintenance(service, route))
+    if (isInMaintenanceMode(service, route))
       return `route ${name} is in maintenance: end it with \`tsswarm route maintenance off ${name}\``;
     const problem = resourceProblem(view, route) ?? incompleteProblem(route, passwordsOf(view, route));
     return problem === undefined ? [] : `route ${name}: ${problem}`;

@@ -36,7 +36,7 @@ import { mayReturn, makesSameTasks, specAfterFailedDeploy } from "../services/la
 import { checkedRollback, whyNoRollback } from "../services/rollback-checks.ts";
 import { withEarlierSpec, withSpec } from "../services/update-service.ts";
 import { checkAgainstCluster } from "../services/prepare.ts";
-import { takeMaintenance } from "./take-maintenance.ts";
+import { takeMaintenanceMode } from "./take-maintenance-mode.ts";
 import { yieldTo } from "./take-routes.ts";
 import { withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
 import { withRetentionOf } from "../../../proto/model/volume/schedule-warnings.ts";
@@ -76,7 +76,7 @@ export function writeService(writer: Writer, step: NormalizedStep): NormalizedSt
   const service = before === undefined ? created(writer, step, spec) : unpaused(tx, withSpec(tx, before, spec));
   takeClaims(writer, service, ({ state }) => state === StepState.WAITING);
   checkAgainstCluster(tx, { id: service.id, spec }, before);
-  put(writer, takeMaintenance(tx, writer.deployment.id, service), "stack deploy");
+  put(writer, takeMaintenanceMode(tx, writer.deployment.id, service), "stack deploy");
   return { ...remembered, objectId: service.id, specVersion: service.specVersion, backups: spec.backups };
 }
 
@@ -93,7 +93,7 @@ export function restoreService(writer: Writer, step: NormalizedStep): string {
   takeClaims(writer, service, ({ state }) => state < StepState.UNDOING && !hasEnded(writer.deployment));
   // Unlike `checkConflicts`, this does not check the routes' certificates, because their secrets are restored later.
   checkClaims(tx, service.id, spec);
-  put(writer, takeMaintenance(tx, writer.deployment.id, service), "stack rollback");
+  put(writer, takeMaintenanceMode(tx, writer.deployment.id, service), "stack rollback");
   return service.id;
 }
 

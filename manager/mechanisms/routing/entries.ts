@@ -12,7 +12,7 @@ import type { NormalizedCertificate } from "../../../proto/model/routes/certific
 import { servesOpenPorts } from "../../../proto/model/routes/closed-ports.ts";
 import { routerPorts } from "../../../proto/model/routes/defaults.ts";
 import { DEFAULT_HOST, isInDomain } from "../../../proto/model/routes/hosts.ts";
-import { isInMaintenance, clusterRoutesOf, isRedirect, taskRoutesOf } from "../../../proto/model/routes/routes.ts";
+import { isInMaintenanceMode, clusterRoutesOf, isRedirect, taskRoutesOf } from "../../../proto/model/routes/routes.ts";
 import { listenersOf } from "../../../proto/model/routes/targets.ts";
 import { isCompleted, isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { sameButPlacement } from "../../../proto/model/task/version.ts";
@@ -50,7 +50,7 @@ export function routeEntries(service: NormalizedService): readonly RouteEntry[] 
     ...canaryFields(service),
     holdsRequests:
       !isRedirect(config) && (service.spec.autoscale?.min === 0 || isUpdateInProgress(service.updateStatus)),
-    ...(isInMaintenance(service, config) && { maintenance: true }),
+    ...(isInMaintenanceMode(service, config) && { maintenance: true }),
   }));
 }
 

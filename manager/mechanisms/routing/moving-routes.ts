@@ -1,8 +1,8 @@
 // While a deployment moves a route between services, there can be a time when neither has it. A shorter route would
-// then serve its requests, so routers get a restricted route in maintenance for that time. Pure.
+// then serve its requests, so routers get a restricted route in maintenance mode for that time. Pure.
 
 import type { RouteEntry } from "../../../proto/gen/routes.ts";
-import { isInMaintenance, isRestricted, routesOf, siteName, sitesOf } from "../../../proto/model/routes/routes.ts";
+import { isInMaintenanceMode, isRestricted, routesOf, siteName, sitesOf } from "../../../proto/model/routes/routes.ts";
 import { DeploymentState, type NormalizedDeployment, StepState } from "../../../proto/model/service/stack.ts";
 import { isRollback } from "../../../proto/model/service/update-plan.ts";
 import { liveService } from "../../persistence/store/lookups.ts";
@@ -26,7 +26,7 @@ export function movingEntries(view: ReadTx, deployment: NormalizedDeployment): r
     });
   return steps.flatMap((step) =>
     routesOf(step.specBefore ?? {}).flatMap((route) => {
-      if (!isRestricted(route) && !isInMaintenance({ maintenance }, route)) return [];
+      if (!isRestricted(route) && !isInMaintenanceMode({ maintenance }, route)) return [];
       return route.hosts.flatMap((host) => {
         const site = siteName(host, route);
         if (!isReturning && step.state !== StepState.FAILED && !wanted.has(site)) return [];

@@ -67,6 +67,6 @@ export function matchesPath(route: RouteConfig, path: string): boolean {
   return route.options?.exact === true ? path === (route.path || "/") : `${path}/`.startsWith(`${route.path}/`);
 }
 
-export function isInMaintenance({ maintenance }: Pick<Service, "maintenance">, route: RouteConfig): boolean {
+export function isInMaintenanceMode({ maintenance }: Pick<Service, "maintenance">, route: RouteConfig): boolean {
   return maintenance !== undefined && siteNames(route).some((site) => maintenance.sites.includes(site));
 }

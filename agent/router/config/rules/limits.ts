@@ -1,4 +1,4 @@
-// Maintenance, the rate limit and the body limit.
+// Maintenance mode, the rate limit and the body limit.
 
 import type { RouteEntry } from "../../../../proto/gen/routes.ts";
 import { FLAGS, routeField } from "../maps.ts";
@@ -8,7 +8,7 @@ import { FILTER } from "./filters.ts";
 import { isDone, markDone } from "./hops.ts";
 import { loadOption, respond } from "./respond.ts";
 
-const MAINTENANCE_RETRY_S = 60;
+const MAINTENANCE_MODE_RETRY_S = 60;
 /** A worker remembers between this many and twice as many of the most recent clients, over all routes. */
 const CLIENTS_MIN = 25_000;
 const TOO_LARGE = "the request body is too large";
@@ -26,7 +26,7 @@ export const limitOptions: Converter<RouteEntry, Contribution> = perEntry(({ con
 });
 
 export const LIMITS: readonly string[] = [
-  `${respond(503, "this site is down for maintenance", `hdr retry-after ${MAINTENANCE_RETRY_S}`)} if maintenance`,
+  `${respond(503, "this site is down for maintenance", `hdr retry-after ${MAINTENANCE_MODE_RETRY_S}`)} if maintenance`,
   ...NAMES.flatMap((name) => loadOption(name)),
   `http-request set-var-fmt(txn.bucket) "%[var(txn.route),${routeField("identity")}] %[var(txn.rateLimit)] %[var(txn.client),ipmask(32,64)]" if rateLimit`,
   `http-request lua.rate_limit if rateLimit !${isDone("counted")}`,

@@ -13,7 +13,7 @@ import { FORMAT_HELP } from "../../options.ts";
 import { forEachRef } from "../../refs.ts";
 import { readPassphrase } from "../../system/passphrase.ts";
 import { type LocationOptions, addLocationFlags, readRepository } from "./location.ts";
-import { addMaintenanceCommands } from "./maintenance.ts";
+import { addHousekeepingCommands } from "./housekeeping.ts";
 
 const COLUMNS: Columns = [
   ["NAME", "Name"],
@@ -83,7 +83,7 @@ export function addDestinationCommands(command: Command, context: Context): void
       });
     });
 
-  addMaintenanceCommands(command, context);
+  addHousekeepingCommands(command, context);
 }
 
 async function requestOf(

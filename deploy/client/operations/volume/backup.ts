@@ -1,4 +1,4 @@
-// Backs up a volume, maintains a destination, and follows the jobs that use one.
+// Backs up a volume, runs the housekeeping of a destination, and follows the jobs that use one.
 
 import { type SwarmError, hasReason, preconditionError } from "../../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
@@ -13,7 +13,7 @@ import { nodeRef } from "../node/ref.ts";
 
 /** How many backups that others started the command waits for before its own. */
 const TURNS_MAX = 10;
-const MAINTENANCE_RUNS_MAX = 3;
+const HOUSEKEEPING_RUNS_MAX = 3;
 
 export interface BackupRequest {
   /** Empty for the cluster's state. */
@@ -82,7 +82,7 @@ export async function followJob(
  * The work stops when its stream breaks, so it is started again. That is not safe for a removal, which would fail on the
  * backups that are gone, or for a forced unlock, which would remove locks taken since.
  */
-export async function maintainDestination(
+export async function runHousekeeping(
   client: OperationClient,
   request: MaintenanceRequest,
   onProgress: OnProgress<JobProgress>,
@@ -90,7 +90,7 @@ export async function maintainDestination(
   const control = await client.control();
   const { action } = request;
   const runsMax =
-    action?.$case === "remove" || (action?.$case === "unlock" && action.value.force) ? 1 : MAINTENANCE_RUNS_MAX;
+    action?.$case === "remove" || (action?.$case === "unlock" && action.value.force) ? 1 : HOUSEKEEPING_RUNS_MAX;
   const outageError = lostContact("the command may be partly done: check the destination, and run it again");
   const report = (waiting: string): void => onProgress({ kind: "job", doneBytes: 0, totalBytes: 0, waiting });
   let [isRunning, runs] = [false, 0];

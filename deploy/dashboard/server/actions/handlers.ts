@@ -9,7 +9,7 @@ import type { ActionHandler } from "./handler.ts";
 import { AVAILABILITY } from "./node/availability.ts";
 import { LABELS } from "./node/labels.ts";
 import { SERVICE_CHANGE } from "./service/change.ts";
-import { MAINTENANCE } from "./service/maintenance.ts";
+import { MAINTENANCE_MODE } from "./service/maintenance-mode.ts";
 import { REMOVE_SERVICE } from "./service/remove.ts";
 import { CANCEL_DEPLOY } from "./stack/cancel.ts";
 import { DEPLOY } from "./stack/deploy.ts";
@@ -35,7 +35,7 @@ export const HANDLERS: Readonly<Record<Action["kind"], ActionHandler<Action>>> =
   autoscale: SERVICE_CHANGE,
   route: SERVICE_CHANGE,
   "remove-route": SERVICE_CHANGE,
-  maintenance: MAINTENANCE,
+  maintenance: MAINTENANCE_MODE,
   "remove-service": REMOVE_SERVICE,
   "create-file": CREATE_FILE,
   "set-file": SET_FILE,

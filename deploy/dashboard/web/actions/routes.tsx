@@ -23,9 +23,13 @@ export function AddRouteButton({ service, stack }: Omit<Route, "route">): VNode 
   );
 }
 
-export function RouteMenu({ isInMaintenance, stack, ...target }: Route & { readonly isInMaintenance: boolean }): VNode {
+export function RouteMenu({
+  isInMaintenanceMode,
+  stack,
+  ...target
+}: Route & { readonly isInMaintenanceMode: boolean }): VNode {
   const { route } = target;
-  const toggle = `${isInMaintenance ? "End" : "Start"} maintenance`;
+  const toggle = `${isInMaintenanceMode ? "End" : "Start"} maintenance`;
   const form = (frame: Frame): VNode => (
     <Initial view="routeForm" params={target} frame={frame}>
       {(initial) => <Form {...target} initial={initial} frame={frame} />}
@@ -45,7 +49,7 @@ export function RouteMenu({ isInMaintenance, stack, ...target }: Route & { reado
         stack={stack}
         title={`${toggle} of ${route}`}
         confirm={toggle}
-        action={{ kind: "maintenance", ...target, enabled: !isInMaintenance }}
+        action={{ kind: "maintenance", ...target, enabled: !isInMaintenanceMode }}
       />
       <hr />
       <ActionButton

@@ -6,10 +6,10 @@ import type { DataShare } from "../../../../proto/model/volume/repository.ts";
 import { repositoryOf } from "../../../mechanisms/volumes/backups/find-destination.ts";
 import { correctLastBackups } from "./last-backups.ts";
 import { outcomeOf } from "./outcome.ts";
-import { type Maintenance, changeDestination, destinationOf, exclusively, inTurn, whyRead } from "./turns.ts";
+import { type Housekeeping, changeDestination, destinationOf, exclusively, inTurn, whyRead } from "./turns.ts";
 
 /** Returns the damage, if any. A check that cannot finish is recorded too, and throws. */
-export async function checkRepository(work: Maintenance, readPercent: number): Promise<RepositoryDamage | undefined> {
+export async function checkRepository(work: Housekeeping, readPercent: number): Promise<RepositoryDamage | undefined> {
   const { clock, signal } = work;
   const { checkRound = 0 } = destinationOf(work);
   const parts = Math.floor(100 / readPercent);
@@ -25,7 +25,7 @@ export async function checkRepository(work: Maintenance, readPercent: number): P
   return result;
 }
 
-async function examine(work: Maintenance, share: DataShare | undefined): Promise<RepositoryDamage | undefined> {
+async function examine(work: Housekeeping, share: DataShare | undefined): Promise<RepositoryDamage | undefined> {
   const { repositories } = work;
   // A repair deletes no data and backups depend on it, so it does not wait for a restored state to be applied.
   const repair = (): Promise<void> => exclusively(work, (...step) => repositories.repairIndex(...step), whyRead);
@@ -48,7 +48,7 @@ async function examine(work: Maintenance, share: DataShare | undefined): Promise
   return find();
 }
 
-async function record(work: Maintenance, damage: RepositoryDamage | undefined): Promise<void> {
+async function record(work: Housekeeping, damage: RepositoryDamage | undefined): Promise<void> {
   await work.store.update((tx) => {
     const destination = destinationOf(work, tx);
     tx.backupDestinations.update({ ...destination, repository: { ...repositoryOf(destination), damage } });

@@ -10,7 +10,7 @@ import { expiredBackups } from "../../../mechanisms/volumes/backups/retention.ts
 import { repositoryOf } from "../../../mechanisms/volumes/backups/find-destination.ts";
 import { outcomeOf } from "./outcome.ts";
 import { whySpared } from "./spared.ts";
-import { type Maintenance, changeDestination, destinationOf, exclusively } from "./turns.ts";
+import { type Housekeeping, changeDestination, destinationOf, exclusively } from "./turns.ts";
 
 const PRUNE_INTERVAL_MS = 86_400_000;
 
@@ -20,7 +20,7 @@ export interface Cleanup {
 }
 
 /** After a backup, it does only what is due. A failure for one volume stops neither the others nor the prune. */
-export async function cleanUp(work: Maintenance, occasion: "backup" | "command" | "full"): Promise<Cleanup> {
+export async function cleanUp(work: Housekeeping, occasion: "backup" | "command" | "full"): Promise<Cleanup> {
   const { clock, destinationId, signal, store } = work;
   const states = store
     .view()
@@ -28,7 +28,7 @@ export async function cleanUp(work: Maintenance, occasion: "backup" | "command" 
     .filter((state) => state.destinationId === destinationId)
     .filter((state) => state.needsCleanup || (occasion !== "backup" && hasRetention(state)));
   const untilMs = clock.monotonicMs() + work.waitMs;
-  const remaining = (): Maintenance => ({ ...work, waitMs: Math.max(0, untilMs - clock.monotonicMs()) });
+  const remaining = (): Housekeeping => ({ ...work, waitMs: Math.max(0, untilMs - clock.monotonicMs()) });
   const removed = new Set<string>();
   const failures: (SwarmError | undefined)[] = [];
   for (const state of states) failures.push(await outcomeOf(applyRetention(remaining(), state, removed), signal));
@@ -53,7 +53,7 @@ function hasRetention(state: NormalizedBackupState): boolean {
 }
 
 async function applyRetention(
-  work: Maintenance,
+  work: Housekeeping,
   { id }: NormalizedBackupState,
   removed: Set<string>,
 ): Promise<undefined> {
@@ -77,7 +77,7 @@ async function applyRetention(
 }
 
 /** Throws unless the repository has the backup that was last reported. */
-async function expiredIds(work: Maintenance, stateId: string): Promise<readonly string[]> {
+async function expiredIds(work: Housekeeping, stateId: string): Promise<readonly string[]> {
   const { clock, repositories, signal, store } = work;
   const { snapshotId = "", volume } = store.view().backupStates.get(stateId) ?? {};
   if (volume === undefined) return [];
@@ -98,7 +98,7 @@ async function expiredIds(work: Maintenance, stateId: string): Promise<readonly 
   });
 }
 
-async function prune(work: Maintenance, extent: "routine" | "thorough"): Promise<undefined> {
+async function prune(work: Housekeeping, extent: "routine" | "thorough"): Promise<undefined> {
   await exclusively(work, async (repository, signal) => {
     await work.repositories.prune(repository, extent, signal);
     await changeDestination(work, { needsPrune: false, prunedAtMs: work.clock.now() });

@@ -1,4 +1,4 @@
-// Runs the maintenance that a user requests. It stops when the caller disconnects, so nothing happens later.
+// Runs the housekeeping that a user requests. It stops when the caller disconnects, so nothing happens later.
 
 import { childSignal } from "../../../../proto/base/abort.ts";
 import { SwarmError, invalid, preconditionError } from "../../../../proto/base/errors.ts";
@@ -13,7 +13,7 @@ import type { BackupAccess, BackupDeps } from "../types.ts";
 import { checkRepository } from "./check.ts";
 import { cleanUp } from "./cleanup.ts";
 import { removeBackups, removeLocks } from "./remove.ts";
-import { type Maintenance, changeDestination, destinationOf } from "./turns.ts";
+import { type Housekeeping, changeDestination, destinationOf } from "./turns.ts";
 
 /** Longer than a killed process's lock lasts. */
 const WAIT_MS = 35 * 60_000;
@@ -21,13 +21,13 @@ const WAIT_MS = 35 * 60_000;
 const UNREAD_MAX = 8;
 const CRON_LENGTH_MAX = 1_024;
 
-export async function* maintainDestination(
+export async function* runHousekeeping(
   deps: BackupDeps,
   request: MaintenanceRequest,
   parent: AbortSignal,
 ): AsyncGenerator<MaintenanceProgress> {
   const { repositoryActivity, clock, store } = deps;
-  deps.backupAccess?.requireMaintenance(request);
+  deps.backupAccess?.requireHousekeeping(request);
   checkDestinationName(request.destination);
   checkNoRehearsal(store.view());
   if (repositoryActivity === undefined) throw preconditionError("this manager cannot use backup destinations");
@@ -53,7 +53,7 @@ export async function* maintainDestination(
 }
 
 async function perform(
-  work: Maintenance,
+  work: Housekeeping,
   { action }: MaintenanceRequest,
   access: BackupAccess | undefined,
 ): Promise<Partial<MaintenanceProgress>> {

@@ -6,10 +6,10 @@ import type { NormalizedBackupState } from "../../../../proto/model/volume/objec
 import type { StoredBackup } from "../../../../proto/model/volume/repository.ts";
 import { parseSeriesTag } from "../../../mechanisms/volumes/backups/series.ts";
 import { repositoryOf } from "../../../mechanisms/volumes/backups/find-destination.ts";
-import { type Maintenance, destinationOf } from "./turns.ts";
+import { type Housekeeping, destinationOf } from "./turns.ts";
 
 /** A schedule whose last backup a check finds lost has failed, until its next backup. */
-export async function correctLastBackups(work: Maintenance, after: "check" | "removal"): Promise<void> {
+export async function correctLastBackups(work: Housekeeping, after: "check" | "removal"): Promise<void> {
   const { destinationId, repositories, signal, store } = work;
   // The states are read before the listing, and one that has changed since is left alone, because the listing may lack
   // a backup that succeeds in between.

@@ -9,13 +9,13 @@ import { isOfOrigin, listedSeries, parseSeriesTag } from "../../../mechanisms/vo
 import type { BackupAccess } from "../types.ts";
 import { correctLastBackups } from "./last-backups.ts";
 import { whySpared } from "./spared.ts";
-import { type Maintenance, changeDestination, exclusively, inTurn } from "./turns.ts";
+import { type Housekeeping, changeDestination, exclusively, inTurn } from "./turns.ts";
 
 const REFS_MAX = 10_000;
 
 /** Returns the full IDs. It removes none unless all may be removed. */
 export async function removeBackups(
-  work: Maintenance,
+  work: Housekeeping,
   { force, refs }: RemoveBackups,
   access?: BackupAccess,
 ): Promise<readonly string[]> {
@@ -59,7 +59,7 @@ function resolve(backups: readonly StoredBackup[], refs: readonly string[]): Rea
   return new Set(refs.map(idOf));
 }
 
-function checkNotSpared({ store }: Maintenance, backup: StoredBackup): void {
+function checkNotSpared({ store }: Housekeeping, backup: StoredBackup): void {
   const reason = whySpared(store.view(), backup);
   if (reason !== undefined)
     throw preconditionError(
@@ -86,7 +86,7 @@ function checkNoneIsLast(backups: readonly StoredBackup[], ids: ReadonlySet<stri
  * Returns how many locks it removed. It rejects `force` during a backup, because a prune would delete the data of a
  * backup that has lost its lock.
  */
-export function removeLocks(work: Maintenance, { force }: { readonly force: boolean }): Promise<number> {
+export function removeLocks(work: Housekeeping, { force }: { readonly force: boolean }): Promise<number> {
   const { repositoryActivity, destinationId, repositories, store } = work;
   return inTurn(work, (repository, signal) => {
     const view = store.view();

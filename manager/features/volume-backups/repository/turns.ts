@@ -1,4 +1,4 @@
-// Orders the leader's maintenance of each repository: one step at a time, and none that deletes while a restore reads.
+// Orders the leader's housekeeping of each repository: one step at a time, and none that deletes while a restore reads.
 
 import { childSignal } from "../../../../proto/base/abort.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
@@ -19,7 +19,7 @@ import type { RepositoryActivity } from "./activity.ts";
 const RETRY_MS = 15_000;
 
 /** One piece of work on one destination. */
-export interface Maintenance {
+export interface Housekeeping {
   readonly store: Store;
   readonly clock: Clock;
   readonly repositories: Repositories;
@@ -33,20 +33,20 @@ export interface Maintenance {
 
 type Step<T> = (repository: BackupRepository, signal: AbortSignal) => Promise<T>;
 
-export function destinationOf(work: Maintenance, view: ReadTx = work.store.view()): NormalizedBackupDestination {
+export function destinationOf(work: Housekeeping, view: ReadTx = work.store.view()): NormalizedBackupDestination {
   const destination = view.backupDestinations.get(work.destinationId);
   if (destination === undefined) throw notFound("the backup destination was removed");
   return destination;
 }
 
 export async function changeDestination(
-  work: Maintenance,
+  work: Housekeeping,
   change: Partial<NormalizedBackupDestination>,
 ): Promise<void> {
   await work.store.update((tx) => tx.backupDestinations.update({ ...destinationOf(work, tx), ...change }));
 }
 
-export async function inTurn<T>(work: Maintenance, step: Step<T>): Promise<T> {
+export async function inTurn<T>(work: Housekeeping, step: Step<T>): Promise<T> {
   const { repositoryActivity, destinationId, signal } = work;
   const steps = repositoryActivity.steps.get(destinationId) ?? { turn: new Semaphore(1), count: 0 };
   repositoryActivity.steps.set(destinationId, steps);
@@ -59,7 +59,7 @@ export async function inTurn<T>(work: Maintenance, step: Step<T>): Promise<T> {
 }
 
 /** For a step that deletes files. A restore that begins interrupts it, and it is repeated afterwards. */
-export function exclusively<T>(work: Maintenance, step: Step<T>, whyWait: typeof whyRead = whyNeeded): Promise<T> {
+export function exclusively<T>(work: Housekeeping, step: Step<T>, whyWait: typeof whyRead = whyNeeded): Promise<T> {
   const { clock, signal, waitMs } = work;
   const untilMs = clock.monotonicMs() + waitMs;
   const retryIf = (error: unknown): boolean => isRepositoryBusy(error) && clock.monotonicMs() < untilMs;
@@ -74,7 +74,7 @@ function busyError(reason: string): SwarmError {
 }
 
 async function untilRestore<T>(
-  work: Maintenance,
+  work: Housekeeping,
   whyWait: typeof whyRead,
   action: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {

@@ -6,7 +6,13 @@ import { asWarning } from "../../../../../proto/base/warning.ts";
 import { RouteConfig } from "../../../../../proto/gen/route-specs.ts";
 import type { NormalizedService, NormalizedServiceSpec as Spec } from "../../../../../proto/model/objects.ts";
 import { withRoutes } from "../../../../../proto/model/routes/kept-options.ts";
-import { hasLogin, isInMaintenance, routeName, routesOf, siteNames } from "../../../../../proto/model/routes/routes.ts";
+import {
+  hasLogin,
+  isInMaintenanceMode,
+  routeName,
+  routesOf,
+  siteNames,
+} from "../../../../../proto/model/routes/routes.ts";
 import { printRoute, routeFromFields, routeOptions } from "../../../../../proto/model/routes/text.ts";
 import { HIDDEN } from "../../../../../proto/model/users/hidden.ts";
 import type { RouteEdit, RouteForm } from "../../../api/actions.ts";
@@ -84,7 +90,7 @@ export function describeRoute(
     changes: [...(from === undefined ? [] : [`- route ${from}`]), ...(to === undefined ? [] : [`+ route ${to}`])],
     warnings: [
       ...(loses(hasLogin) ? [asWarning("plan-effect", "The route no longer asks visitors to sign in.")] : []),
-      ...(loses((route) => isInMaintenance({ maintenance }, route))
+      ...(loses((route) => isInMaintenanceMode({ maintenance }, route))
         ? [asWarning("plan-effect", "The route's maintenance ends, because its address changes.")]
         : []),
     ],

@@ -69,7 +69,7 @@ export function certificateInfo({ expiresAtMs, message, source, state }: Certifi
 }
 
 function editableOf({ route }: Site, service: NormalizedService | undefined): RouteRow["editable"] {
-  return service && { stack: service.spec.labels[STACK_LABEL] ?? "", isInMaintenance: route.maintenance === true };
+  return service && { stack: service.spec.labels[STACK_LABEL] ?? "", isInMaintenanceMode: route.maintenance === true };
 }
 
 function limited(rows: RouteRow[]): RouteList {

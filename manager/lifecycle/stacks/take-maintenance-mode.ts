@@ -6,8 +6,8 @@ import { sitesOf } from "../../../proto/model/routes/routes.ts";
 import { liveService } from "../../persistence/store/lookups.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";
 
-/** Returns the service, which is not stored yet, with the maintenance of the sites that it gains. */
-export function takeMaintenance(tx: WriteTx, deploymentId: string, service: NormalizedService): NormalizedService {
+/** Returns the service, which is not stored yet, with the maintenance mode of the sites that it gains. */
+export function takeMaintenanceMode(tx: WriteTx, deploymentId: string, service: NormalizedService): NormalizedService {
   const gained = new Set(sitesOf(service.spec));
   for (const site of sitesOf(tx.services.get(service.id)?.spec)) gained.delete(site);
   if (gained.size === 0) return service;

@@ -1,4 +1,4 @@
-// Turns a route's maintenance on or off, and waits until the routers have applied that.
+// Turns a route's maintenance mode on or off, and waits until the routers have applied that.
 
 import type { SetRouteMaintenanceRequest } from "../../../../proto/gen/routes.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";

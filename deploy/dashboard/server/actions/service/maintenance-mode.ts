@@ -1,15 +1,15 @@
-// Turns a route's maintenance on or off.
+// Turns a route's maintenance mode on or off.
 
 import { optionFile, siteNames } from "../../../../../proto/model/routes/routes.ts";
-import { setRouteMaintenance } from "../../../../client/operations/route/maintenance.ts";
+import { setRouteMaintenance } from "../../../../client/operations/route/maintenance-mode.ts";
 import { currentService } from "../../../../client/operations/service/change.ts";
-import type { MaintenanceAction } from "../../../api/actions.ts";
+import type { MaintenanceModeAction } from "../../../api/actions.ts";
 import { text } from "../fields.ts";
 import type { ActionHandler } from "../handler.ts";
 import { readService } from "../target.ts";
 import { requireRoute } from "./route.ts";
 
-export const MAINTENANCE: ActionHandler<MaintenanceAction> = {
+export const MAINTENANCE_MODE: ActionHandler<MaintenanceModeAction> = {
   writes: ["setRouteMaintenance"],
   parse: ({ enabled, route, service }) => ({
     kind: "maintenance",

@@ -1,8 +1,8 @@
-// The handler that turns a route's maintenance on or off.
+// The handler that turns a route's maintenance mode on or off.
 
 import { invalid, notFound } from "../../../proto/base/errors.ts";
 import type { SetRouteMaintenanceRequest, SetRouteMaintenanceResponse } from "../../../proto/gen/routes.ts";
-import { isInMaintenance, routesOf, siteNames } from "../../../proto/model/routes/routes.ts";
+import { isInMaintenanceMode, routesOf, siteNames } from "../../../proto/model/routes/routes.ts";
 import { findSite, parseRouteName } from "../../../proto/model/routes/text.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
@@ -25,7 +25,7 @@ export function setRouteMaintenance(
     const { route, service } = claim;
     if (service === undefined) throw invalid(`${ownerOf(claim)} has no service, so it has no maintenance mode`);
     const sites = routesOf(service.spec)
-      .filter((each) => (each === route ? enabled : isInMaintenance(service, each)))
+      .filter((each) => (each === route ? enabled : isInMaintenanceMode(service, each)))
       .flatMap(siteNames);
     tx.services.update({ ...service, maintenance: sites.length === 0 ? undefined : { sites } });
     return { serviceId: service.id };

@@ -9,7 +9,7 @@ import type { RepositoryDamage } from "../../../../proto/gen/backup-specs.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { damageText, packPath } from "../../../../proto/model/volume/damage.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { maintainDestination } from "../../../client/operations/volume/backup.ts";
+import { runHousekeeping } from "../../../client/operations/volume/backup.ts";
 import { type Context, inform, print } from "../../context.ts";
 import { parseIntegerFlag } from "../../options.ts";
 import { jobPrinter } from "./progress.ts";
@@ -21,7 +21,7 @@ interface Task {
   readonly report: (name: string, result: MaintenanceProgress) => string;
 }
 
-export function addMaintenanceCommands(command: Command, context: Context): void {
+export function addHousekeepingCommands(command: Command, context: Context): void {
   command
     .command("check")
     .description("Verify the backups in a destination, now or on a schedule")
@@ -82,7 +82,7 @@ export function addMaintenanceCommands(command: Command, context: Context): void
 async function runOnEach(context: Context, names: readonly string[], { action, report }: Task): Promise<void> {
   for (const destination of names.length > 0 ? names : await allNames(context)) {
     try {
-      const result = await maintainDestination(context, { destination, action }, jobPrinter(context));
+      const result = await runHousekeeping(context, { destination, action }, jobPrinter(context));
       print(context, report(destination, result));
       if (result.damage !== undefined) context.exit(1);
     } catch (error) {

@@ -1,4 +1,4 @@
-// The leader's maintenance of a destination: checks, damage, a full destination, removals, and waiting for restores.
+// The leader's housekeeping of a destination: checks, damage, a full destination, removals, and waiting for restores.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
@@ -185,7 +185,7 @@ test("retention waits for a restore test", async (t) => {
   assert.deepEqual(numbers(cluster), [4]);
 });
 
-test("a recovery spares only the volumes that it awaits, and a rehearsal rejects all maintenance", async (t) => {
+test("a recovery spares only the volumes that it awaits, and a rehearsal rejects all housekeeping", async (t) => {
   const cluster = await backedUp(t);
   const recover = (recovery: Recovery): unknown =>
     cluster.commit((tx) => tx.clusters.all().map((each) => tx.clusters.update({ ...each, recovery })));
