@@ -28,7 +28,7 @@ export type WorkerReply = { readonly id: number } & (
 
 export class CopyWorkers {
   readonly #clock: Clock;
-  #idle: { readonly worker: Worker; readonly stayAwake: () => void } | undefined;
+  #idle: { readonly worker: Worker; readonly cancelIdleTimer: () => void } | undefined;
 
   constructor({ clock }: { readonly clock: Clock }) {
     this.#clock = clock;
@@ -37,7 +37,7 @@ export class CopyWorkers {
   take(): Worker {
     const idle = this.#idle;
     this.#idle = undefined;
-    idle?.stayAwake();
+    idle?.cancelIdleTimer();
     idle?.worker.ref();
     // In the bundle, the Worker is a compiled file next to the entry points.
     const file = import.meta.url.endsWith(".ts") ? "./copy-worker.ts" : "./copy-worker.js";
@@ -48,7 +48,7 @@ export class CopyWorkers {
   release(worker: Worker): void {
     this.#endIdle();
     worker.unref();
-    this.#idle = { worker, stayAwake: this.#clock.after(IDLE_MS, () => this.#endIdle()) };
+    this.#idle = { worker, cancelIdleTimer: this.#clock.after(IDLE_MS, () => this.#endIdle()) };
   }
 
   #endIdle(): void {

@@ -167,7 +167,7 @@ export class NetworkAllocations {
   }
 
   #note(holding: NetworkAllocation): void {
-    this.#records.note(holding);
+    this.#records.writeUnsynced(holding);
     this.#all.set(holding.id, holding);
   }
 

@@ -120,7 +120,7 @@ export class Catalog {
     return this.#turn.run(async () => {
       const network = await this.#plan(request);
       const entry = entryOf(network);
-      await this.#records.keep(network);
+      await this.#records.writeSynced(network);
       try {
         await this.#options.firewall.write([...this.custom(), entry]);
         await this.#bridges.make(entry);

@@ -31,12 +31,12 @@ export class Records<T extends { readonly id: string }> {
   }
 
   /** Writes without syncing. The record survives a daemon restart but not a power failure. */
-  note(record: T): void {
+  writeUnsynced(record: T): void {
     writeAtomicBlocking(this.#pathOf(record), JSON.stringify(record));
   }
 
   /** Resolves once the record is synced to disk. */
-  async keep(record: T): Promise<void> {
+  async writeSynced(record: T): Promise<void> {
     await writeAtomic(this.#pathOf(record), JSON.stringify(record), { sync: true });
   }
 

@@ -4,7 +4,7 @@ import { type ListRoutesDeps, listRoutes } from "../../mechanisms/routing/list.t
 import type { Store } from "../../persistence/store/store.ts";
 import type { FeatureHandlers } from "../../mechanisms/registration/feature.ts";
 import { paged } from "../../mechanisms/calls/handlers.ts";
-import { setRouteMaintenance } from "./maintenance.ts";
+import { setRouteMaintenance } from "./maintenance-mode.ts";
 
 export function handlers(deps: ListRoutesDeps & { readonly store: Store }): FeatureHandlers {
   return {
