@@ -10,7 +10,7 @@ import { ContainerIndex } from "./container-index.ts";
 import type { EventBus } from "./events.ts";
 import { type TaskContainerSource, TaskContainer } from "./task-container.ts";
 import { createStandalone } from "./standalone/create.ts";
-import { restoreContainers } from "./standalone/restore.ts";
+import { reloadContainers } from "./standalone/reload.ts";
 import { Execs } from "./live/execs.ts";
 import type { EngineOptions, EngineDeps } from "./deps.ts";
 import type { CreateRequest, Engine, EngineContainer, EngineExec } from "./types.ts";
@@ -42,7 +42,7 @@ export class ContainerEngine implements Engine {
    * volumes.
    */
   open(): Promise<void> {
-    return restoreContainers(this.#deps);
+    return reloadContainers(this.#deps);
   }
 
   /**

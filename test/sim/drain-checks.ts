@@ -1,7 +1,7 @@
 // Checks that a drain without `--force`, or a rebalance, stops a started task only for a successor that has a node.
 
 import type { ReadTx } from "../../manager/persistence/store/tx.ts";
-import { awaitedRestore } from "../../manager/mechanisms/volumes/backups/restores.ts";
+import { awaitedVolumeRestore } from "../../manager/mechanisms/volumes/backups/restores.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { VolumeDisk_State } from "../../proto/gen/volumes.ts";
@@ -62,5 +62,5 @@ function isStoppedForVolume(view: ReadTx, task: NormalizedTask): boolean {
   const isReplaced = view.volumes
     .byNode(task.nodeId)
     .some(({ disk, name }) => disk?.state === VolumeDisk_State.RETIRED && mountsAny(task, [name]));
-  return isMoved || isReplaced || awaitedRestore(view, task) !== undefined;
+  return isMoved || isReplaced || awaitedVolumeRestore(view, task) !== undefined;
 }

@@ -7,7 +7,7 @@ import type { Restic } from "../restic/restic.ts";
 import { type SnapshotDeps, plainSnapshots } from "../rsync/snapshot.ts";
 import type { JobHandler, WithSnapshot } from "../types.ts";
 import { backupHandler } from "./back-up.ts";
-import { restoreHandler } from "./restore.ts";
+import { volumeRestoreHandler } from "./restore.ts";
 
 export interface BackupJobDeps extends SnapshotDeps {
   readonly volumes: LocalVolumes;
@@ -25,6 +25,6 @@ export async function backupJobs(deps: BackupJobDeps): Promise<Readonly<Record<"
       : plain(name, read, signal);
   return {
     backup: backupHandler({ ...deps, restic, copies, withSnapshot, hostname }),
-    restore: restoreHandler({ restic, copies, staging, sized: () => volumes.sized() }),
+    restore: volumeRestoreHandler({ restic, copies, staging, sized: () => volumes.sized() }),
   };
 }

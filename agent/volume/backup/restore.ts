@@ -43,7 +43,7 @@ const EACH = 'for f; do t=$(stat -c %y "$f") || exit; fallocate --dig-holes "$f"
 /** Programs are left alone, because a write removes their capabilities. */
 const ALL = `exec find /volume -type f -size +64k ! -perm /7111 -exec sh -c '${EACH}' sh {} +`;
 
-export function restoreHandler(deps: RestoreDeps): JobHandler {
+export function volumeRestoreHandler(deps: RestoreDeps): JobHandler {
   const { copies, staging } = deps;
   return {
     async run(run) {

@@ -6,7 +6,7 @@ import { parseBytes, parseDuration } from "../../../proto/base/units.ts";
 import { labeled, reworded } from "../../../proto/base/warning.ts";
 import { ClusterSpec, NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
-import { restoreStatus } from "../../client/operations/system/wait.ts";
+import { stateRestoreStatus } from "../../client/operations/system/wait.ts";
 import { reportUnconfirmedUsers } from "../../client/operations/system/warnings.ts";
 import { printing } from "../progress.ts";
 import { type Context, inform, print, warn } from "../context.ts";
@@ -124,7 +124,7 @@ export function addSwarm(command: Command, context: Context): void {
       if (forceNewCluster && routerFlags !== undefined) await changeSettings(context, routerFlags);
       await changeAcme(context, acme);
       await changeWebhooks(context, webhooks);
-      if (forceNewCluster) reportUnconfirmedUsers(printing(context), await restoreStatus(context));
+      if (forceNewCluster) reportUnconfirmedUsers(printing(context), await stateRestoreStatus(context));
       else if (encryptDataPath === true) await untilEncryptionApplied(context, { encryptDataPath });
     });
 

@@ -6,14 +6,14 @@ import type { Random } from "../../../proto/base/random.ts";
 import type { Repositories } from "../../../proto/model/volume/repository.ts";
 import type { ImageExporter } from "../../../proto/model/image/backup.ts";
 import type { StagedPasses } from "../../mechanisms/registration/stages.ts";
-import { RestorePass } from "../../mechanisms/orchestrator/restore/restore.ts";
-import { RecoveryPass } from "../../mechanisms/volumes/recovery/pass.ts";
+import { StateRestorePass } from "../../mechanisms/orchestrator/restore/restore.ts";
+import { ClusterRecoveryPass } from "../../mechanisms/volumes/recovery/pass.ts";
 import { isRehearsal } from "../../../proto/model/recovery.ts";
 import { BackupWorker } from "./worker.ts";
 import { RepositoryActivity } from "../volume-backups/repository/activity.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import { asHandler } from "../../mechanisms/calls/handlers.ts";
-import { restoreStatus, applyRestore } from "../../lifecycle/nodes/restore-hold.ts";
+import { stateRestoreStatus, applyRestore } from "../../lifecycle/nodes/restore-hold.ts";
 import { recoveryStatus, resumeRecovery } from "./recovery/status.ts";
 import type { Operations } from "../../operations/blockers.ts";
 import { clusterRestores, recoveries } from "../../mechanisms/volumes/operations/restored-state.ts";
@@ -27,7 +27,7 @@ interface WorkerDeps extends TransferDeps, TermBasics {
 }
 
 export function passes({ newId }: PassBasics): StagedPasses {
-  return { "state restore": [new RestorePass()], recovery: [new RecoveryPass(newId)] };
+  return { "state restore": [new StateRestorePass()], recovery: [new ClusterRecoveryPass(newId)] };
 }
 
 export function workers(deps: WorkerDeps): readonly Worker[] {
@@ -46,7 +46,7 @@ export function workers(deps: WorkerDeps): readonly Worker[] {
 
 export function handlers({ store }: { readonly store: Store }): FeatureHandlers {
   return {
-    getRestore: asHandler(() => restoreStatus(store.view())),
+    getRestore: asHandler(() => stateRestoreStatus(store.view())),
     applyRestore: () => applyRestore(store),
     getRecovery: asHandler(() => recoveryStatus(store.view())),
     resumeRecovery: (request) => store.update((tx) => resumeRecovery(tx, request)),

@@ -21,7 +21,7 @@ import { decryptBackup } from "./encryption.ts";
 import type { BootstrapResult } from "../../lifecycle/membership/bootstrap.ts";
 import { Authority } from "../../mechanisms/ca/authority.ts";
 import { draftStore } from "../../lifecycle/membership/initial-state.ts";
-import { endRestore, isRestoring } from "../../mechanisms/volumes/backups/restores.ts";
+import { endVolumeRestore, isRestoringVolume } from "../../mechanisms/volumes/backups/restores.ts";
 import { removeJobsOf } from "../../mechanisms/volumes/jobs.ts";
 import { beginHold, dropEarlierHold, inheritHomes } from "./restore-hold.ts";
 import { restoreProtection } from "./restore-protection.ts";
@@ -146,8 +146,8 @@ async function beginNewSeries(draft: Store, random: Random): Promise<void> {
 export async function endBackupWork(draft: Store): Promise<void> {
   const error = "the cluster's state was restored while it was in progress";
   for (const test of draft.view().restoreTests.all()) await draft.update((tx) => cancelTest(tx, test, error));
-  for (const restore of draft.view().volumeRestores.all().filter(isRestoring))
-    await draft.update((tx) => endRestore(tx, restore, { error, now: tx.atMs }));
+  for (const restore of draft.view().volumeRestores.all().filter(isRestoringVolume))
+    await draft.update((tx) => endVolumeRestore(tx, restore, { error, now: tx.atMs }));
   // A group that was half restored may have been completed since, so it must hold back no task.
   for (const restore of draft.view().volumeRestores.all())
     if (restore.groupId !== "") await draft.update((tx) => tx.volumeRestores.update({ ...restore, groupId: "" }));

@@ -23,7 +23,7 @@ import { paginate } from "../../../proto/rpc/pages.ts";
 import { checkNoRehearsal } from "../../../proto/model/recovery.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 import { whyLocked } from "../../mechanisms/volumes/backups/jobs.ts";
-import { isRestoring } from "../../mechanisms/volumes/backups/restores.ts";
+import { isRestoringVolume } from "../../mechanisms/volumes/backups/restores.ts";
 import { isRunning } from "../../mechanisms/volumes/backups/runs.ts";
 import { redactFor } from "../../mechanisms/calls/redact.ts";
 import { checkDestination, checkDestinationName } from "../../mechanisms/validation/backups.ts";
@@ -166,7 +166,7 @@ function checkUnused(view: ReadTx, { id, name, schedules }: NormalizedBackupDest
     if (schedule !== undefined)
       throw inUse(`run "tsswarm volume restore ${volume} --from ${name} --test --schedule none"`);
   }
-  const restore = view.volumeRestores.all().find((each) => each.destinationName === name && isRestoring(each));
+  const restore = view.volumeRestores.all().find((each) => each.destinationName === name && isRestoringVolume(each));
   if (restore !== undefined) throw inUse(`wait for the restore of volume ${restore.volume}`);
 }
 

@@ -6,7 +6,7 @@ import type { DirectoryVolume, ReplaceVolumeRequest } from "../../../proto/gen/v
 import { newId } from "../../../proto/model/ids.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
-import { beginRestore } from "../../mechanisms/volumes/backups/begin-restore.ts";
+import { beginVolumeRestore } from "../../mechanisms/volumes/backups/begin-restore.ts";
 import { currentCopies } from "../../mechanisms/volumes/backups/source.ts";
 import { isHome } from "../../mechanisms/volumes/copies.ts";
 import { nodesOf } from "../../mechanisms/volumes/obstacle.ts";
@@ -50,7 +50,7 @@ export function replaceVolume(deps: BackupDeps, tx: WriteTx, request: ReplaceVol
     throw preconditionError(
       `the node of volume ${volume} was removed: to start again from the directory, run "tsswarm volume forget ${volume}"`,
     );
-  return beginRestore(tx, {
+  return beginVolumeRestore(tx, {
     backup: ListedBackup.create({ volume, stack }),
     seed,
     volume,

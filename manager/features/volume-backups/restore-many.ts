@@ -12,8 +12,8 @@ import { newId } from "../../../proto/model/ids.ts";
 import { mountedBy } from "../../../proto/model/volume/storage.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
-import { beginRestore } from "../../mechanisms/volumes/backups/begin-restore.ts";
-import { activeRestoreOf, isLost } from "../../mechanisms/volumes/backups/restores.ts";
+import { beginVolumeRestore } from "../../mechanisms/volumes/backups/begin-restore.ts";
+import { activeVolumeRestoreOf, isLost } from "../../mechanisms/volumes/backups/restores.ts";
 import { currentCopies } from "../../mechanisms/volumes/backups/source.ts";
 import { ownersOf } from "../../mechanisms/volumes/backups/users.ts";
 import { hostOf } from "../../mechanisms/volumes/copies.ts";
@@ -83,11 +83,19 @@ function beginGroup(
   const begin = (volume: string): VolumeRestoreStart => {
     // The name comes from the repository.
     checkVolumeName(volume);
-    const restore = activeRestoreOf(tx, volume);
+    const restore = activeVolumeRestoreOf(tx, volume);
     const skipped = restore === undefined ? whySkipped(tx, selection, volume) : "";
     if (skipped !== undefined) return VolumeRestoreStart.create({ volume, skipped, restore });
     const { backup, warnings } = requireChosen(newestBackup(tx, backups.get(volume) ?? [], { volume }));
-    const begun = beginRestore(tx, { ...access, backup, volume, overwrite, stop, groupId, newId: () => newId(random) });
+    const begun = beginVolumeRestore(tx, {
+      ...access,
+      backup,
+      volume,
+      overwrite,
+      stop,
+      groupId,
+      newId: () => newId(random),
+    });
     return { ...begun, volume, warnings: [...warnings, ...begun.warnings], skipped: "", error: "" };
   };
   try {

@@ -5,8 +5,8 @@ import type { RestoreVolumeRequest, RestoreVolumeResponse } from "../../../proto
 import { type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
-import { beginRestore } from "../../mechanisms/volumes/backups/begin-restore.ts";
-import { activeRestoreOf, endRestore, groupOf } from "../../mechanisms/volumes/backups/restores.ts";
+import { beginVolumeRestore } from "../../mechanisms/volumes/backups/begin-restore.ts";
+import { activeVolumeRestoreOf, endVolumeRestore, groupOf } from "../../mechanisms/volumes/backups/restores.ts";
 import { findNode } from "../../lifecycle/nodes/nodes.ts";
 import { chooseBackup, requireChosen } from "./choose.ts";
 import type { BackupDeps } from "./types.ts";
@@ -28,7 +28,7 @@ export async function restoreVolume(
     return { restore: undefined, backup: undefined, warnings: [], choices: { backups: choice.choices } };
   const { backup, warnings } = requireChosen(choice);
   const begun = await deps.store.update((tx) =>
-    beginRestore(tx, {
+    beginVolumeRestore(tx, {
       backup,
       volume: target,
       overwrite: request.overwrite,
@@ -48,7 +48,7 @@ export async function cancelRestore(deps: BackupDeps, volume: string, signal: Ab
   const { id } = await deps.store.update((tx) => {
     deps.backupAccess?.requireVolume(tx, volume);
     checkVolumeName(volume);
-    const restore = activeRestoreOf(tx, volume);
+    const restore = activeVolumeRestoreOf(tx, volume);
     if (restore === undefined) throw notFound(`volume ${volume} is not being restored`);
     deps.backupAccess?.requireCancel(tx, restore);
     const sibling = groupOf(tx, restore).find(
@@ -59,7 +59,7 @@ export async function cancelRestore(deps: BackupDeps, volume: string, signal: Ab
         `it is too late to cancel: volume ${sibling.volume} of the same task may already be replaced`,
       );
     const error = restore.error || "it was cancelled";
-    if (restore.phase === Phase.DOWNLOADING) endRestore(tx, restore, { error, now: tx.atMs });
+    if (restore.phase === Phase.DOWNLOADING) endVolumeRestore(tx, restore, { error, now: tx.atMs });
     else tx.volumeRestores.update({ ...restore, error });
     return restore;
   });

@@ -6,7 +6,7 @@ import { SwarmError, notFound, preconditionError } from "../../../proto/base/err
 import type { BackupProgress } from "../../../proto/gen/backup-control.ts";
 import { type BackupState, type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { whyNotInstalling } from "../../mechanisms/volumes/backups/restore-download.ts";
-import { isRestoring, jobOf } from "../../mechanisms/volumes/backups/restores.ts";
+import { isRestoringVolume, jobOf } from "../../mechanisms/volumes/backups/restores.ts";
 import { forDeployer, isRunning, runsAdminCommand } from "../../mechanisms/volumes/backups/runs.ts";
 import { sourceOf } from "../../mechanisms/volumes/backups/source.ts";
 import { hasFailed, hasSucceeded } from "../../mechanisms/volumes/jobs.ts";
@@ -26,7 +26,8 @@ export async function* watchBackup(deps: BackupDeps, id: string, signal: AbortSi
   let cancelTimer: (() => void) | undefined;
   const limitWait = ({ restore }: BackupProgress): void => {
     if (restore === undefined || restore.error === "") return;
-    if (isRestoring(restore)) cancelTimer ??= deps.clock.after(CONFIRM_MS, () => watching.abort(unconfirmed(restore)));
+    if (isRestoringVolume(restore))
+      cancelTimer ??= deps.clock.after(CONFIRM_MS, () => watching.abort(unconfirmed(restore)));
     else cancelTimer?.();
   };
   try {

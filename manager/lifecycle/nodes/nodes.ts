@@ -37,7 +37,7 @@ import { strandedWarnings } from "./stranded.ts";
 import { portConflicts } from "./port-conflicts.ts";
 import { checkDrainKeepsCopies, checkNodeKeepsCopies } from "./private-copies.ts";
 import { resolve } from "../../mechanisms/calls/resolve.ts";
-import { restoreWarnings } from "./restore-hold.ts";
+import { stateRestoreWarnings } from "./restore-hold.ts";
 import { compareText } from "../../../proto/base/text.ts";
 import { validateNodeSpec } from "../../mechanisms/validation/node.ts";
 import { checkNumber, fieldError } from "../../mechanisms/validation/fields.ts";
@@ -72,7 +72,7 @@ export function* listNodes(
   const shown = nodes.map((node) => withManagerStatus(withHealth(node, health), group));
   let rest = [
     ...warnings,
-    ...restoreWarnings(store.view()),
+    ...stateRestoreWarnings(store.view()),
     ...mixed,
     ...imageServerWarnings(nodes, imageGates),
     ...health.warnings,

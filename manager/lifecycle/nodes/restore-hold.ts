@@ -29,7 +29,7 @@ import { compareText } from "../../../proto/base/text.ts";
 
 const LISTED_MAX = 1_000;
 
-export function restoreStatus(view: ReadTx): RestoreStatus {
+export function stateRestoreStatus(view: ReadTx): RestoreStatus {
   const hold = restoreHoldOf(view);
   const unconfirmedUsers = view.users
     .all()
@@ -83,7 +83,7 @@ function routeStatus(view: ReadTx): Pick<RestoreStatus, "awaitedRouters" | "clos
 /** Returns the status from before the change. */
 export function applyRestore(store: Store): Promise<RestoreStatus> {
   return store.update((tx) => {
-    const before = restoreStatus(tx);
+    const before = stateRestoreStatus(tx);
     for (const cluster of tx.clusters.all())
       if (cluster.restore?.applying === false)
         tx.clusters.update({ ...cluster, restore: { ...cluster.restore, applying: true } });
@@ -91,7 +91,7 @@ export function applyRestore(store: Store): Promise<RestoreStatus> {
   });
 }
 
-export function restoreWarnings(view: ReadTx): readonly WarningText[] {
+export function stateRestoreWarnings(view: ReadTx): readonly WarningText[] {
   const hold = restoreHoldOf(view);
   if (awaitedRouters(view).length > 0)
     return [asWarning("recovery-progress", `no route is served since the restore; ${STATUS_COMMAND} says why`)];

@@ -81,7 +81,7 @@ export function writeService(writer: Writer, step: NormalizedStep): NormalizedSt
 }
 
 /** Restores the spec from before the deployment, recreating the service if it was removed. Returns its ID. */
-export function restoreService(writer: Writer, step: NormalizedStep): string {
+export function rollBackService(writer: Writer, step: NormalizedStep): string {
   const { tx } = writer;
   const spec = resolveReferences(tx, normalizeServiceSpec(step.specBefore));
   const now = step.action === Action.REMOVE_FIRST ? liveService(tx, step.objectId) : existing(tx, step);
@@ -102,7 +102,7 @@ export function restoreService(writer: Writer, step: NormalizedStep): string {
  * else the previous spec, so that `service rollback` does not return to the failed version. Leaves a service alone
  * whose restored version a user has replaced.
  */
-export function restoreHistory(writer: Writer, step: NormalizedStep): void {
+export function rollBackHistory(writer: Writer, step: NormalizedStep): void {
   const { tx } = writer;
   const service = liveService(tx, step.objectId);
   const restored = withKeptVolumesOf(normalizeServiceSpec(step.specBefore), service?.spec);

@@ -4,7 +4,7 @@ import type { PendingVolumeOperation } from "../../../proto/gen/volumes.ts";
 import { epochOf, awaitsPromotion } from "../../../proto/model/volume/epoch.ts";
 import { isMoveActive } from "../../../proto/model/volume/move.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
-import { isRestoring } from "../../mechanisms/volumes/backups/restores.ts";
+import { isRestoringVolume } from "../../mechanisms/volumes/backups/restores.ts";
 import { pendingConversionOf } from "../../mechanisms/volumes/conversion/jobs.ts";
 import { hostOf } from "../../mechanisms/volumes/copies.ts";
 import { pendingGrowthOf } from "../../mechanisms/volumes/replicas/size-check.ts";
@@ -20,7 +20,7 @@ export function pendingOperations(tx: ReadTx): readonly PendingVolumeOperation[]
     );
   const restores = tx.volumeRestores
     .all()
-    .filter(isRestoring)
+    .filter(isRestoringVolume)
     .map(({ hostname, meta, volume }) => ({ kind: "restore", volume, hostname, startedAtMs: meta.createdAtMs }));
   const others = tx.volumes.all().flatMap((copy) => {
     const where = { volume: copy.name, hostname: hostOf(tx, copy) };

@@ -11,7 +11,7 @@ import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { withTaskError } from "../../../proto/model/task/status.ts";
 import { withoutFirewall } from "../../../proto/model/task/version.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../passes/pass.ts";
-import { RestoreGate, mayOpenGate } from "../placement/restore-gate.ts";
+import { StateRestoreGate, mayOpenGate } from "../placement/state-restore-gate.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 import { AddressBook } from "./address-book.ts";
@@ -34,7 +34,7 @@ interface Run {
   readonly now: UnixMs;
   readonly limit: number;
   /** Undefined unless a restore is held. */
-  readonly gate: RestoreGate | undefined;
+  readonly gate: StateRestoreGate | undefined;
 }
 
 /** What blocks a service, and therefore its tasks. */
@@ -89,7 +89,7 @@ export class AllocatePass implements Pass {
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
     for (const id of this.#leftovers.due(now)) this.#services.add(id);
     try {
-      return this.#run(tx, { now, limit, gate: RestoreGate.of(tx) }) ?? this.#leftovers.nextDue();
+      return this.#run(tx, { now, limit, gate: StateRestoreGate.of(tx) }) ?? this.#leftovers.nextDue();
     } catch (error) {
       // The books already include the writes that are discarded with this run.
       this.#addresses = new AddressBook();

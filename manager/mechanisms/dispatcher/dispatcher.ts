@@ -32,7 +32,7 @@ import { AssignmentSet } from "./assignment-set.ts";
 import { detachContainer } from "./network/attachments.ts";
 import { BatchWindow } from "./batch-window.ts";
 import { BatchWriter } from "./batch-writer.ts";
-import { RestoreReports } from "./restore/reports.ts";
+import { StateRestoreReports } from "./restore/reports.ts";
 import { CredentialSet } from "./credential-set.ts";
 import { checkHostReport } from "./check-host.ts";
 import { nodeHost, nodeReady, firstPull, taskStatus } from "./node-writes.ts";
@@ -82,7 +82,7 @@ export class Dispatcher {
   readonly #options: DispatcherOptions;
   readonly #writer: BatchWriter;
   readonly #life: NodeLiveness;
-  readonly #restoreReports: RestoreReports;
+  readonly #restoreReports: StateRestoreReports;
   readonly #arrivals: RegistrationQueue;
   readonly #paths: PathReports;
   readonly #sessions: SessionRegistry;
@@ -100,7 +100,7 @@ export class Dispatcher {
       store,
       window: new BatchWindow({ clock, windowMs: WINDOW_MS, burst: STATUS_BURST }),
     });
-    this.#restoreReports = new RestoreReports({ store, clock, writer: this.#writer });
+    this.#restoreReports = new StateRestoreReports({ store, clock, writer: this.#writer });
     this.#sessions = new SessionRegistry(options);
     this.#arrivals = new RegistrationQueue(clock);
     this.#paths = new PathReports(clock);

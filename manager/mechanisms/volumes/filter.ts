@@ -14,7 +14,7 @@ import { dataTitle, isHostPath } from "../../../proto/model/volume/host-path.ts"
 import type { LoadBook } from "../placement/load-book.ts";
 import type { NodeLoad } from "../placement/node-load.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
-import { awaitedRestore } from "./backups/restores.ts";
+import { awaitedVolumeRestore } from "./backups/restores.ts";
 import { copyId, hostOf } from "./copies.ts";
 import { awaitedReports } from "./epochs/conflicts.ts";
 import { blockedNodes, blockedRequirement } from "./epochs/filter.ts";
@@ -76,7 +76,7 @@ export function volumeFilter(requested: Omit<FilterContext, "service">): VolumeF
     ({ lostMount }) => lostMount !== undefined || task.desiredState !== TaskState.READY,
   );
   if (writer !== undefined) return nowhere(waitingFor(writer));
-  const restoring = awaitedRestore(tx, task);
+  const restoring = awaitedVolumeRestore(tx, task);
   if (restoring !== undefined) return nowhere({ reason: restoring });
   const unreached = unreachedVolume(tx, service, task);
   if (unreached !== undefined) return nowhere(unreached);

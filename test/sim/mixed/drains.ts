@@ -1,7 +1,7 @@
 // Drains, pauses, relabels and rebalances the workers, and checks that this stops no task whose successor has no node.
 
 import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
-import { awaitedRestore } from "../../../manager/mechanisms/volumes/backups/restores.ts";
+import { awaitedVolumeRestore } from "../../../manager/mechanisms/volumes/backups/restores.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { type NodeSpec, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
@@ -75,7 +75,7 @@ function voluntarySuccessorOf(view: ReadTx, { id, nodeId }: NormalizedTask): Nor
   if (task?.desiredState !== TaskState.SHUTDOWN || task.status.state !== TaskState.RUNNING) return undefined;
   if (node === undefined || node.spec.drainForce || node.status.state === NodeStatus_State.DOWN) return undefined;
   // `volume restore --stop` stops the task whether or not a drain has given it a successor.
-  if (awaitedRestore(view, task) !== undefined) return undefined;
+  if (awaitedVolumeRestore(view, task) !== undefined) return undefined;
   // So does a forced failover, when the task's node returns.
   const isReplaced = view.volumes.byNode(nodeId).some(({ name, retirement }) => retirement && mountsAny(task, [name]));
   if (isReplaced) return undefined;

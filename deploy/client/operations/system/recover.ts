@@ -8,7 +8,7 @@ import { retry } from "../../follow.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import type { ClusterRecoveryProgress, ClusterRecoveryRequest } from "./recover-request.ts";
 import { beginRecovery, resumeRecovery } from "./recover-start.ts";
-import { restoreStatus, untilRecovered } from "./wait.ts";
+import { stateRestoreStatus, untilRecovered } from "./wait.ts";
 import { reportRoutes, reportUnconfirmedUsers } from "./warnings.ts";
 
 const STALL_MS = 3_600_000;
@@ -38,7 +38,7 @@ async function reportNextSteps(client: OperationClient, onProgress: Progress): P
   const { nodeId } = await (await client.local()).info({ nodeIdOnly: true }, { signal });
   const addr = (await control.getNode({ ref: nodeId }, { signal })).managerStatus?.addr ?? "";
   const { recovery, rootCa } = await control.getCluster({}, { signal });
-  const status = await restoreStatus(client);
+  const status = await stateRestoreStatus(client);
   reportUnconfirmedUsers(onProgress, status);
   reportRoutes(onProgress, status);
   const hadManagers = recovery?.lostNodes.some(({ spec }) => spec?.role === NodeRole.MANAGER) === true;

@@ -9,7 +9,7 @@ import { retry } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportLabeled } from "../../operation.ts";
 import type { BackupImageLoaded } from "./images.ts";
 import { type ClusterBackupFound, type ClusterBackupSource, openBackup, uploads } from "./source.ts";
-import { restoreStatus, untilNodesReported, untilRestoreApplied } from "./wait.ts";
+import { stateRestoreStatus, untilNodesReported, untilRestoreApplied } from "./wait.ts";
 import {
   type RoutersAwaited,
   reportEmptySecrets,
@@ -64,7 +64,7 @@ export async function restoreCluster(
     if (unlockKey !== undefined) onProgress({ kind: "unlock-key", key: unlockKey });
   }
   await retry(client, () => reportEmptySecrets(client, onProgress));
-  reportUnconfirmedUsers(onProgress, await retry(client, () => restoreStatus(client)));
+  reportUnconfirmedUsers(onProgress, await retry(client, () => stateRestoreStatus(client)));
   const status = await untilNodesReported(client);
   if (apply) await retry(client, () => reportEncryptionOff(client, onProgress));
   else if (status.held) reportHold(onProgress, status);
@@ -80,7 +80,7 @@ export async function clusterRestoreStatus(
   _request: object,
   onProgress: Progress,
 ): Promise<RestoreStatus> {
-  const status = await restoreStatus(client);
+  const status = await stateRestoreStatus(client);
   if (status.held) reportHold(onProgress, status);
   else onProgress({ kind: "not-held" });
   reportUnconfirmedUsers(onProgress, status);

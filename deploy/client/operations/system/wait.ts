@@ -17,13 +17,13 @@ const APPLY_MS = 180_000;
 const POLL_MS = 200;
 const RECOVERY_POLL_MS = 500;
 
-export async function restoreStatus(client: OperationClient): Promise<RestoreStatus> {
+export async function stateRestoreStatus(client: OperationClient): Promise<RestoreStatus> {
   return (await client.control()).getRestore({}, { signal: client.signal });
 }
 
 /** Returns the last status on timeout. */
 export function untilNodesReported(client: OperationClient): Promise<RestoreStatus> {
-  return poll(client, { read: () => restoreStatus(client), everyMs: POLL_MS }, (status, elapsedMs) =>
+  return poll(client, { read: () => stateRestoreStatus(client), everyMs: POLL_MS }, (status, elapsedMs) =>
     status.awaitedNodes.length === 0 || elapsedMs >= REPORTS_MS ? status : undefined,
   );
 }
@@ -34,7 +34,7 @@ export function untilRestoreApplied(
   before: RestoreStatus,
 ): Promise<{ readonly status: RestoreStatus; readonly unreportedNodes: readonly string[] }> {
   let held = before;
-  return poll(client, { read: () => restoreStatus(client), everyMs: POLL_MS }, (status, elapsedMs) => {
+  return poll(client, { read: () => stateRestoreStatus(client), everyMs: POLL_MS }, (status, elapsedMs) => {
     if (status.held) held = status;
     if (status.held && elapsedMs < APPLY_MS) return undefined;
     return { status, unreportedNodes: [...held.awaitedNodes, ...held.downNodes, ...held.unknownNodes] };

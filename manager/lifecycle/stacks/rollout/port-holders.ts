@@ -12,7 +12,7 @@ import {
   StepState,
 } from "../../../../proto/model/service/stack.ts";
 import { applyStep } from "../apply.ts";
-import { restoreService } from "../write-service.ts";
+import { rollBackService } from "../write-service.ts";
 import { liveService } from "../../../persistence/store/lookups.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { type Turn, attempt, currentStep, write } from "./turn.ts";
@@ -55,7 +55,7 @@ function bringBack(turn: Turn, step: NormalizedStep): void {
   const { tx } = turn;
   try {
     tx.nested(() =>
-      tx.deploymentSteps.update({ ...step, objectId: restoreService(turn, step), state: StepState.UNDONE }),
+      tx.deploymentSteps.update({ ...step, objectId: rollBackService(turn, step), state: StepState.UNDONE }),
     );
   } catch (error) {
     // The service cannot return if a change that stays in effect has taken its port or route. That change has replaced

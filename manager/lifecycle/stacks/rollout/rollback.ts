@@ -16,7 +16,7 @@ import { compose, noteOf } from "../../../../proto/model/note.ts";
 import { slotsOf } from "../../../mechanisms/orchestrator/slots.ts";
 import { makesSameTasks } from "../../services/last-working.ts";
 import { undoFile } from "../secrets.ts";
-import { restoreHistory, restoreService } from "../write-service.ts";
+import { rollBackHistory, rollBackService } from "../write-service.ts";
 import { stopTask } from "../../../mechanisms/orchestrator/new-task.ts";
 import { liveService } from "../../../persistence/store/lookups.ts";
 import { discardFirstData } from "../../../mechanisms/volumes/first-data.ts";
@@ -60,7 +60,7 @@ export function advanceRollback(turn: Turn): void {
   // version to roll back to, as it would have before the deploy.
   for (const step of turn.steps())
     if (step.specBefore !== undefined && step.state === StepState.UNDONE)
-      orFail(turn, step, () => restoreHistory(turn, step));
+      orFail(turn, step, () => rollBackHistory(turn, step));
   finish(withCurrentDeployment(turn), DeploymentState.ROLLED_BACK);
 }
 
@@ -127,7 +127,7 @@ function restore(turn: Turn, step: NormalizedStep): void {
   if (!reclaimData(turn, step)) return;
   if (step.state !== StepState.UNDOING)
     orFail(turn, step, () =>
-      updateStep(turn, step, { objectId: restoreService(turn, step), state: StepState.UNDOING }),
+      updateStep(turn, step, { objectId: rollBackService(turn, step), state: StepState.UNDOING }),
     );
   if (!isSettled(turn, step)) updateStep(turn, step, watch(turn, currentStep(turn, step)));
 }

@@ -4,7 +4,7 @@ import { SwarmError } from "../../../../proto/base/errors.ts";
 import type { NetworksService } from "../../../../proto/gen/networks.ts";
 import type { Handlers } from "../../../../proto/rpc/methods.ts";
 import type { Store } from "../../../persistence/store/store.ts";
-import type { RestoreReports } from "../restore/reports.ts";
+import type { StateRestoreReports } from "../restore/reports.ts";
 import type { SessionRegistry } from "../session-registry.ts";
 import { checkProgramPorts, checkTunnelError } from "../status-reports.ts";
 import { attachContainer, detachContainer, findAttachable } from "./attachments.ts";
@@ -15,7 +15,7 @@ export type NetworkHandlers = Omit<Handlers<NetworksService>, "acknowledgeStream
 interface NetworkHandlerDeps {
   readonly store: Store;
   readonly sessions: SessionRegistry;
-  readonly restoreReports: RestoreReports;
+  readonly restoreReports: StateRestoreReports;
   /** Throws unless the dispatcher is running. */
   readonly feed: () => NetworkFeed;
 }

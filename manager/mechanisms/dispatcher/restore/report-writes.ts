@@ -21,7 +21,7 @@ const UNKNOWN_NODES_MAX = 100;
 const HOSTNAME_LENGTH_MAX = 255;
 
 /** The writes are ordered so that an address is released before a kept task takes it. */
-export function restoreReportWrites(
+export function stateRestoreReportWrites(
   view: ReadTx,
   nodeId: string,
   reported: ReadonlyMap<string, Task>,

@@ -12,7 +12,7 @@ import { restoreHoldOf } from "../../../../proto/model/restore.ts";
 import type { Store } from "../../../persistence/store/store.ts";
 import type { BatchWriter } from "../batch-writer.ts";
 import { keepEncryption } from "./encryption.ts";
-import { nodeReported, restoreReportWrites } from "./report-writes.ts";
+import { nodeReported, stateRestoreReportWrites } from "./report-writes.ts";
 import { keepsItsTable, owesProtection } from "./kept-entries.ts";
 import { checkReportedTask } from "./reported-task.ts";
 import { protectionReported, reportedRouteWrites } from "./route-writes.ts";
@@ -30,7 +30,7 @@ interface Report {
   stored?: Promise<void>;
 }
 
-export class RestoreReports {
+export class StateRestoreReports {
   readonly #store: Store;
   readonly #clock: Clock;
   readonly #writer: BatchWriter;
@@ -97,7 +97,7 @@ export class RestoreReports {
       await this.#turns.run("", () =>
         this.#writer.write(reportedRouteWrites(this.#store.view(), served, this.#clock.now())),
       );
-      await this.#writer.write(restoreReportWrites(this.#store.view(), nodeId, report.tasks));
+      await this.#writer.write(stateRestoreReportWrites(this.#store.view(), nodeId, report.tasks));
       await this.#writer.write([protectionReported(nodeId), nodeReported(nodeId, lastPage.nodes)]);
       if (this.#reports.get(session) === report) this.#reports.delete(session);
     };

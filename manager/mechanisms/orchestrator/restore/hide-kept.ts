@@ -1,5 +1,5 @@
 // Hides the tasks that a restore keeps from a pass. The pass then works towards the backup as usual and cannot stop a
-// kept task. The tasks that it creates are held back by placement/restore-gate.ts.
+// kept task. The tasks that it creates are held back by placement/state-restore-gate.ts.
 
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../../../proto/model/restore.ts";

@@ -17,7 +17,7 @@ import { unconfirmedCopies } from "../../volumes/epochs/unconfirmed.ts";
 import { followKeptTasks } from "./homes.ts";
 import { isTerminated, wasAssigned } from "../slots.ts";
 
-export class RestorePass implements Pass {
+export class StateRestorePass implements Pass {
   readonly name = "restore";
   readonly seesKeptTasks = true;
   #dirty = false;

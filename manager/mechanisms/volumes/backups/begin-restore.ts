@@ -55,7 +55,7 @@ export interface BegunRestore {
 }
 
 /** Writes the restore and its job, or throws a SwarmError before it writes anything. */
-export function beginRestore(tx: WriteTx, request: NewRestore): BegunRestore {
+export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunRestore {
   const { authorize, backup, groupId = "", newId, overwrite = false, seed, stop = false, volume } = request;
   const { destination: destinationName, id: snapshotId } = backup;
   checkNoOperation(tx, volume, overwrite ? ["activation"] : []);

@@ -12,12 +12,23 @@ import { followHighestEpoch } from "../epochs/follow.ts";
 import { hasSucceeded, isFinished } from "../jobs.ts";
 import { failureOf, jobDeadline } from "./jobs.ts";
 import { isReserved, reservationFailure } from "./restore-reservations.ts";
-import { type Replacement, type RestoreStep, groupOf, jobOf, tasksInTheWay, whyNotReplaceable } from "./restores.ts";
+import {
+  type Replacement,
+  type VolumeRestoreStep,
+  groupOf,
+  jobOf,
+  tasksInTheWay,
+  whyNotReplaceable,
+} from "./restores.ts";
 
 /** How long a node may take to report that it has begun the next download. */
 const START_MS = 5 * 60_000;
 
-export function checkDownload(tx: ReadTx, restore: NormalizedVolumeRestore, stalls: Stalls): RestoreStep | "ready" {
+export function checkDownload(
+  tx: ReadTx,
+  restore: NormalizedVolumeRestore,
+  stalls: Stalls,
+): VolumeRestoreStep | "ready" {
   const own = checkOwn(tx, restore, stalls);
   if (typeof own === "object") return own;
   const group = groupOf(tx, restore);
@@ -27,7 +38,7 @@ export function checkDownload(tx: ReadTx, restore: NormalizedVolumeRestore, stal
   return own === "ready" && !isReady ? Infinity : own;
 }
 
-function checkOwn(tx: ReadTx, restore: NormalizedVolumeRestore, stalls: Stalls): RestoreStep | "ready" {
+function checkOwn(tx: ReadTx, restore: NormalizedVolumeRestore, stalls: Stalls): VolumeRestoreStep | "ready" {
   const { stop, volume } = restore;
   const job = jobOf(tx, restore, "restore");
   if (job === undefined) return { error: "it was interrupted: run it again" };

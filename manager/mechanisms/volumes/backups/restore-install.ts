@@ -17,7 +17,7 @@ import { activationErrorOf } from "../epochs/jobs.ts";
 import { WITHDRAWN } from "../epochs/withdraw.ts";
 import { createJob, hasFailed, hasSucceeded } from "../jobs.ts";
 import { reservationFailure } from "./restore-reservations.ts";
-import { type RestoreStep, abandonedCopy, isLost, jobOf } from "./restores.ts";
+import { type VolumeRestoreStep, abandonedCopy, isLost, jobOf } from "./restores.ts";
 
 const INSTALL_MS = 5 * 60_000;
 export const FELL_SILENT = "stopped responding";
@@ -40,7 +40,7 @@ export function beginInstall(tx: WriteTx, installation: Installation, copy: Norm
   assign(tx, installation, activation);
 }
 
-export function install(tx: WriteTx, installation: Installation): RestoreStep {
+export function install(tx: WriteTx, installation: Installation): VolumeRestoreStep {
   const { now, restore, stalls } = installation;
   const { epoch, error, hostname, id, nodeId, phaseAtMs, services, volume } = restore;
   const job = jobOf(tx, restore, "activate");
@@ -82,7 +82,7 @@ function assign(tx: WriteTx, { newId, restore }: Installation, value: ActivateWo
 }
 
 /** Gives the restore up if there is a reason to. It then stays pending until the node confirms that. */
-function awaitNode(tx: WriteTx, { now, restore, stalls }: Installation, nodeError: string): RestoreStep {
+function awaitNode(tx: WriteTx, { now, restore, stalls }: Installation, nodeError: string): VolumeRestoreStep {
   const { hostname, nodeId, phaseAtMs } = restore;
   if (restore.error !== "") return Infinity;
   const deadline = stalls.deadline({ fromMs: phaseAtMs, limitMs: INSTALL_MS });

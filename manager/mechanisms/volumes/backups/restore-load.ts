@@ -7,7 +7,7 @@ import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { type ServiceSlot, plannedTask, tasksOfSlot, withPartners } from "../placement/slots.ts";
 import { requirementsOf, storedHomeOf } from "../requirements.ts";
 import { homedMounts, nextTaskOf, usesOf } from "../uses.ts";
-import { activeRestoreOf, isLost } from "./restores.ts";
+import { activeVolumeRestoreOf, isLost } from "./restores.ts";
 import { ownersOf } from "./users.ts";
 
 /** Adds the slots that must run on the same node as these owners of the volume, because they share another one. */
@@ -32,7 +32,7 @@ export function nodesOfVolumes(tx: ReadTx, { service, slot }: ServiceSlot, excep
     requirements.find((each) => each.name === name)?.copies.map(({ nodeId }) => nodeId) ?? [];
   return usesOf(service, task)
     .filter(({ name }) => name !== except)
-    .flatMap(({ name }) => activeRestoreOf(tx, name)?.nodeId ?? copiesOf(name))
+    .flatMap(({ name }) => activeVolumeRestoreOf(tx, name)?.nodeId ?? copiesOf(name))
     .filter((id) => !isLost(tx, id));
 }
 

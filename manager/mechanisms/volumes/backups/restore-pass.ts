@@ -17,13 +17,13 @@ import { checkDownload } from "./restore-download.ts";
 import { type Installation, beginInstall, install } from "./restore-install.ts";
 import { reserve, unreservedNodes } from "./restore-reservations.ts";
 import {
-  type RestoreStep,
+  type VolumeRestoreStep,
   abandonedCopy,
-  endRestore,
+  endVolumeRestore,
   failedInGroups,
   groupOf,
   isLeftBehind,
-  isRestoring,
+  isRestoringVolume,
 } from "./restores.ts";
 
 /** How long an ended restore is stored. */
@@ -68,7 +68,7 @@ export class VolumeRestorePass implements Pass {
       times.push(advance(tx, { restore, now, stalls, newId: this.#newId }));
     }
     this.#isDirty = false;
-    this.#watchesTasks = restores.some((restore) => restore.stop && isRestoring(restore));
+    this.#watchesTasks = restores.some((restore) => restore.stop && isRestoringVolume(restore));
     this.#nextAtMs = earlier(times.filter(Number.isFinite));
     return this.#nextAtMs;
   }
@@ -90,7 +90,7 @@ function isOfFailedRestore(tx: ReadTx, { activation }: NormalizedVolumeCopy): bo
  */
 function writesOf(tx: WriteTx, restore: NormalizedVolumeRestore, now: UnixMs): readonly { readonly id: string }[] {
   const { id, nodeId, services, volume } = restore;
-  if (!isRestoring(restore)) return [restore];
+  if (!isRestoringVolume(restore)) return [restore];
   const node = tx.nodes.get(nodeId);
   const copy = node === undefined ? abandonedCopy(tx, restore) : copyOn(tx, node, volume);
   const activation = copy === undefined ? [] : activationWrites(tx, copy, { stagedId: id, services, now });
@@ -105,10 +105,10 @@ function writesOf(tx: WriteTx, restore: NormalizedVolumeRestore, now: UnixMs): r
 
 function advance(tx: WriteTx, installation: Installation): UnixMs {
   const { now, restore } = installation;
-  if (isRestoring(restore)) {
+  if (isRestoringVolume(restore)) {
     const next = restore.phase === Phase.DOWNLOADING ? download(tx, installation) : install(tx, installation);
     if (typeof next === "number") return next;
-    endRestore(tx, restore, { ...next, now });
+    endVolumeRestore(tx, restore, { ...next, now });
     return now;
   }
   if (now < restore.phaseAtMs + ENDED_MS) return restore.phaseAtMs + ENDED_MS;
@@ -116,14 +116,14 @@ function advance(tx: WriteTx, installation: Installation): UnixMs {
   // A command that restores many volumes reads the results one after another, so a result is stored until all earlier
   // restores have ended and expired too.
   const earlierOnes = tx.volumeRestores.all().filter(({ meta }) => meta.createdAtMs <= restore.meta.createdAtMs);
-  if (earlierOnes.some(isRestoring)) return Infinity;
+  if (earlierOnes.some(isRestoringVolume)) return Infinity;
   const expiresAtMs = Math.max(...earlierOnes.map(({ phaseAtMs }) => phaseAtMs)) + ENDED_MS;
   if (now < expiresAtMs) return expiresAtMs;
   tx.volumeRestores.remove(restore.id);
   return Infinity;
 }
 
-function download(tx: WriteTx, installation: Installation): RestoreStep {
+function download(tx: WriteTx, installation: Installation): VolumeRestoreStep {
   const { newId, now, restore, stalls } = installation;
   const node = tx.nodes.get(restore.nodeId);
   if (node === undefined) return { error: `node ${restore.hostname} was removed from the cluster` };

@@ -17,14 +17,14 @@ import { liveTasksOn } from "./users.ts";
 export type Replacement = Pick<VolumeRestore, "nodeId" | "services" | "volume">;
 
 /** When to check again, or how the restore ends. */
-export type RestoreStep = UnixMs | { readonly error: string };
+export type VolumeRestoreStep = UnixMs | { readonly error: string };
 
-export function isRestoring({ phase }: VolumeRestore): boolean {
+export function isRestoringVolume({ phase }: VolumeRestore): boolean {
   return phase < Phase.COMPLETE;
 }
 
-export function activeRestoreOf(tx: ReadTx, name: string): NormalizedVolumeRestore | undefined {
-  return tx.volumeRestores.byVolume(name).find(isRestoring);
+export function activeVolumeRestoreOf(tx: ReadTx, name: string): NormalizedVolumeRestore | undefined {
+  return tx.volumeRestores.byVolume(name).find(isRestoringVolume);
 }
 
 export function jobOf(
@@ -56,10 +56,10 @@ export function failedInGroups(tx: ReadTx, volume: string): readonly NormalizedV
 }
 
 /** Says why no task with these volumes may start now. */
-export function awaitedRestore(tx: ReadTx, task: NormalizedTask): string | undefined {
+export function awaitedVolumeRestore(tx: ReadTx, task: NormalizedTask): string | undefined {
   if (tx.volumeRestores.count() === 0) return undefined;
   const restores = restoresFor(tx, task);
-  const active = restores.find(isRestoring);
+  const active = restores.find(isRestoringVolume);
   if (active !== undefined) return `it is waiting for the restore of volume ${active.volume} on ${active.hostname}`;
   const [failed] = restores.filter((each) => isLeftBehind(tx, each)).sort((a, b) => b.phaseAtMs - a.phaseAtMs);
   if (failed === undefined) return undefined;
@@ -68,7 +68,7 @@ export function awaitedRestore(tx: ReadTx, task: NormalizedTask): string | undef
 }
 
 /** Ends the restore, as failed if there is an error. The node then deletes a staged copy that was not installed. */
-export function endRestore(
+export function endVolumeRestore(
   tx: WriteTx,
   restore: NormalizedVolumeRestore,
   { error, now }: { readonly error: string; readonly now: UnixMs },

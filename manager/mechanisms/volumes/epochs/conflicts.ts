@@ -8,7 +8,7 @@ import { isDown, nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { meetsPlacement } from "../../../../proto/model/service/placement.ts";
 import { diskStateOf, epochOf } from "../../../../proto/model/volume/epoch.ts";
-import { RestoreGate } from "../../placement/restore-gate.ts";
+import { StateRestoreGate } from "../../placement/state-restore-gate.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { copyOn, hostOf, isHome } from "../copies.ts";
 import { returnedAfterRestore } from "../recovery/survivors.ts";
@@ -29,7 +29,7 @@ export function awaitedReports(tx: ReadTx): string | undefined {
 
 /** Says why no home may be replaced yet: a restored state may lack the current copy, or the task that writes to it. */
 export function whyWritersUnknown(tx: ReadTx): string | undefined {
-  return awaitedReports(tx) ?? RestoreGate.of(tx)?.awaitedNodes;
+  return awaitedReports(tx) ?? StateRestoreGate.of(tx)?.awaitedNodes;
 }
 
 /** Whether the node joined after the epoch was assigned. If so, another cluster may have assigned it. */

@@ -24,7 +24,7 @@ const RECHECK_MS = 10_000;
 
 const WATCHED_KINDS: ReadonlySet<string> = new Set(["cluster", "node", "service", "volume", "volumeRestore"]);
 
-export class RecoveryPass implements Pass {
+export class ClusterRecoveryPass implements Pass {
   readonly name = "recovery";
   readonly #newId: NewId;
   #nextAtMs: UnixMs | null = null;

@@ -9,8 +9,8 @@ import { awaitsActivation } from "../../../../proto/model/volume/epoch.ts";
 import { ListedBackup } from "../../../../proto/gen/backup-control.ts";
 import type { NewId } from "../../passes/pass.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
-import { beginRestore } from "../backups/begin-restore.ts";
-import { isLost, isRestoring } from "../backups/restores.ts";
+import { beginVolumeRestore } from "../backups/begin-restore.ts";
+import { isLost, isRestoringVolume } from "../backups/restores.ts";
 import { copyId, hostOf, putCopies } from "../copies.ts";
 import { originFrom } from "../origin.ts";
 
@@ -32,7 +32,7 @@ export function advanceVolume(step: Step, volume: RecoveredVolume): RecoveredVol
     .filter(({ id, meta, nodeId }) => id === restoreId || (meta.createdAtMs >= sinceMs && isFor(tx, volume, nodeId)));
   const done = restores.find(({ phase }) => phase === Phase.COMPLETE);
   if (done !== undefined) return becomes(volume, State.RESTORED, `restored on ${done.hostname}`);
-  const running = restores.find(isRestoring);
+  const running = restores.find(isRestoringVolume);
   if (running !== undefined)
     return { ...becomes(volume, State.PENDING, `restoring on ${running.hostname}`), restoreId: running.id };
   if (services.length > 0 && lostHomesOf(tx, volume).length === 0) {
@@ -97,7 +97,7 @@ function start({ newId, tx }: Step, volume: RecoveredVolume): RecoveredVolume {
     putCopies(tx, [{ ...home, ...originFrom(home), ...onNode, missing: true }]);
   }
   try {
-    const { restore } = beginRestore(tx, {
+    const { restore } = beginVolumeRestore(tx, {
       volume: name,
       backup: ListedBackup.create({ ...backup, volume: name }),
       node,

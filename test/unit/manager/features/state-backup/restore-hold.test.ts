@@ -4,9 +4,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { taskReport } from "../../../../../agent/task-report.ts";
-import { applyRestore, restoreStatus } from "../../../../../manager/lifecycle/nodes/restore-hold.ts";
+import { applyRestore, stateRestoreStatus } from "../../../../../manager/lifecycle/nodes/restore-hold.ts";
 import {
-  restoreReportWrites,
+  stateRestoreReportWrites,
   nodeReported,
 } from "../../../../../manager/mechanisms/dispatcher/restore/report-writes.ts";
 import { beginHold, dropEarlierHold, inheritHomes } from "../../../../../manager/features/state-backup/restore-hold.ts";
@@ -65,7 +65,7 @@ async function hold(cluster: FakeCluster): Promise<void> {
 }
 
 function report(cluster: FakeCluster, nodeId: string, tasks: readonly Task[], nodes: readonly NodeEntry[] = []): void {
-  const writes = restoreReportWrites(cluster.view, nodeId, new Map(tasks.map((task) => [task.id, task])));
+  const writes = stateRestoreReportWrites(cluster.view, nodeId, new Map(tasks.map((task) => [task.id, task])));
   for (const write of [...writes, nodeReported(nodeId, nodes)]) cluster.commit(write);
   cluster.settle();
 }
@@ -125,7 +125,7 @@ test("a changed task is kept through a change of leader, an empty slot starts, a
     [1, true],
     [2, false],
   ]);
-  assert.deepEqual(restoreStatus(cluster.view).differences, [
+  assert.deepEqual(stateRestoreStatus(cluster.view).differences, [
     { taskId: "young", name: "web.1", node: "host-n1", state: "running", reason: "differs in env" },
   ]);
   cluster.stubborn.add("web");
@@ -148,7 +148,7 @@ test("keeps extra replicas, and a task on a node that is drained in the backup",
   report(cluster, "n1", [web, { ...web, id: "second", slot: 2, networks: at("10.0.0.50/16") }]);
   report(cluster, "n2", [younger(api, "moved")]);
   assert.deepEqual([live(cluster, "web"), live(cluster, "api")], [[web.id, "second"], ["moved"]]);
-  assert.equal(restoreStatus(cluster.view).differences.length, 2);
+  assert.equal(stateRestoreStatus(cluster.view).differences.length, 2);
 });
 
 test("the backup's services get neither the data nor the addresses of a service that was recreated since", async () => {
@@ -246,7 +246,7 @@ test("the status names the services whose secrets the backup did not hold", asyn
     spec("db", { secrets: [FileReference.create({ id: "s", name: "password", version: 1 })] }),
   );
   cluster.commit((tx) => tx.fileVersions.create(normalizeFileVersion(FileVersion.create({ id: "s.1", fileId: "s" }))));
-  assert.deepEqual(restoreStatus(cluster.view).servicesWithoutSecrets, [{ service: "db", secrets: ["password"] }]);
+  assert.deepEqual(stateRestoreStatus(cluster.view).servicesWithoutSecrets, [{ service: "db", secrets: ["password"] }]);
 });
 
 for (const env of [[], ["V=2"]])

@@ -9,7 +9,7 @@ import { NetworkTableCopy } from "../../../../../agent/network/table/table.ts";
 import { taskReport } from "../../../../../agent/task-report.ts";
 import { NodeLock } from "../../../../../deploy/daemon/autolock/node-lock.ts";
 import { restoreProtection } from "../../../../../manager/features/state-backup/restore-protection.ts";
-import { restoreStatus } from "../../../../../manager/lifecycle/nodes/restore-hold.ts";
+import { stateRestoreStatus } from "../../../../../manager/lifecycle/nodes/restore-hold.ts";
 import { addFile, addVersion } from "../../../../../manager/mechanisms/secret-store/stored.ts";
 import { NO_USERS } from "../../../../../manager/mechanisms/routing/protection/restored.ts";
 import { resourceProblem, resourcesOf } from "../../../../../manager/mechanisms/routing/resources.ts";
@@ -102,14 +102,14 @@ test("no route is served until the routers have reported, and then with their pr
   const { cluster, manager, passwords, report } = await restored(t, { routes: [OPEN] });
   assert.ok(manager.table.sequence > 0);
   assert.deepEqual(routesIn(manager), []);
-  assert.deepEqual(restoreStatus(cluster.store.view()).awaitedRouters, ["host-a", "host-b"]);
+  assert.deepEqual(stateRestoreStatus(cluster.store.view()).awaitedRouters, ["host-a", "host-b"]);
   const stale = await report("b", served([OPEN]));
   assert.deepEqual([routesIn(manager), stale.table.sequence], [[], 0]);
-  assert.deepEqual(restoreStatus(cluster.store.view()).awaitedNodes, ["host-a"]);
+  assert.deepEqual(stateRestoreStatus(cluster.store.view()).awaitedNodes, ["host-a"]);
   const router = await report("a", served([LOCKED]));
   assert.deepEqual([manager, router, stale].map(routesIn), [[LOCKED], [LOCKED], [LOCKED]]);
   assert.equal(passwords(), passwordFile("new"));
-  assert.deepEqual(restoreStatus(cluster.store.view()).openRoutes, []);
+  assert.deepEqual(stateRestoreStatus(cluster.store.view()).openRoutes, []);
 });
 
 test("a router that is down is awaited only until another has reported, and its return stops no route", async (t) => {
@@ -171,7 +171,7 @@ test("a new leader goes on waiting, wherever the old one stopped in a report", a
     unsubscribe();
     await (changed ?? cluster.changeLeader());
     const manager = await cluster.register(withWireGuard("m"));
-    isDone = restoreStatus(cluster.store.view()).awaitedRouters.length === 0;
+    isDone = stateRestoreStatus(cluster.store.view()).awaitedRouters.length === 0;
     if (isDone) assert.ok(commits > 1, "a report was interrupted after its first write");
     else {
       assert.deepEqual(routesIn(manager), []);
@@ -187,7 +187,7 @@ test("once the lost routers are removed, the backup's routes are served, and the
   for (const id of ["a", "b"]) await cluster.store.update((tx) => tx.nodes.remove(id));
   await cluster.settle();
   assert.deepEqual(routesIn(manager), routes);
-  assert.deepEqual(restoreStatus(cluster.store.view()).openRoutes, ["a.test"]);
+  assert.deepEqual(stateRestoreStatus(cluster.store.view()).openRoutes, ["a.test"]);
 });
 
 test("the restoring host's own protection applies, if it is newer and from this cluster", async (t) => {
@@ -228,7 +228,7 @@ test("a report widens nothing that the backup or another router has", async (t) 
     "e.test:80,http=redirect,basic-auth=users",
   ].map((text) => printRoute(parseRoute(text)));
   assert.deepEqual([state.routes(), state.passwords()], [narrowed, BOB]);
-  const closed = () => restoreStatus(state.cluster.store.view()).closedRoutes;
+  const closed = () => stateRestoreStatus(state.cluster.store.view()).closedRoutes;
   assert.match(closed()[0] ?? "", /^a\.test: it rejects the users whose .* `tsswarm secret set users FILE`/);
   await state.report("b", served(routes));
   assert.deepEqual([state.routes(), state.passwords()], [narrowed, NO_USERS]);

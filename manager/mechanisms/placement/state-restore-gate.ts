@@ -34,7 +34,7 @@ export function mayOpenGate(event: StoreEvent): boolean {
 }
 
 /** Valid for one run of a pass. */
-export class RestoreGate {
+export class StateRestoreGate {
   /**
    * While nodes have yet to report their tasks, the reason why nothing is started or allocated. Otherwise undefined.
    */
@@ -56,9 +56,9 @@ export class RestoreGate {
   }
 
   /** Undefined unless a restore is held. */
-  static of(view: ReadTx): RestoreGate | undefined {
+  static of(view: ReadTx): StateRestoreGate | undefined {
     const hold = restoreHoldOf(view);
-    return hold && new RestoreGate(view, hold);
+    return hold && new StateRestoreGate(view, hold);
   }
 
   /** Returns undefined if the task may start. */

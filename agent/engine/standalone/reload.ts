@@ -1,4 +1,4 @@
-// Restores standalone containers at daemon start. A stopped container costs two small reads. A failure to restore one
+// Reloads standalone containers at daemon start. A stopped container costs two small reads. A failure to reload one
 // affects neither the others nor the daemon.
 
 import { mkdir, readdir } from "node:fs/promises";
@@ -14,7 +14,7 @@ import type { Lifecycle } from "./lifecycle.ts";
 import { REMOVED_SUFFIX, type Records, isWorthKeeping, readRecords } from "./records.ts";
 import { retainVolumes } from "./volumes.ts";
 
-export async function restoreContainers(deps: EngineDeps): Promise<void> {
+export async function reloadContainers(deps: EngineDeps): Promise<void> {
   const { making, network, signal } = deps;
   const lives: Lifecycle[] = [];
   for (const records of await readAll(deps)) lives.push(await restoreOne(deps, records));
