@@ -21,7 +21,7 @@ import { DATA, type VolumeRecord, isAnonymous } from "./record.ts";
 import { Refills } from "./refill.ts";
 import type { Removal } from "./removals.ts";
 import { type HoldRequest, type VolumeRequest, anonymous, checkNoFailover, checkSameOptions } from "./request.ts";
-import { ReplicaGate } from "./replica-gate.ts";
+import { VolumeReplicaGate } from "./replica-gate.ts";
 import { STAGED, StagedCopies } from "./staging.ts";
 import type { StoredVolume } from "./types.ts";
 import { type VolumeUser, VolumeUsers } from "./users.ts";
@@ -53,7 +53,7 @@ export class LocalVolumes {
   readonly copies: LocalCopies;
   readonly staging: StagedCopies;
   readonly tool: VolumeTool;
-  readonly gate: ReplicaGate;
+  readonly gate: VolumeReplicaGate;
   readonly plugins: VolumePlugins | undefined;
   readonly #options: LocalVolumesOptions;
   readonly #catalog: VolumeCatalog;
@@ -75,7 +75,7 @@ export class LocalVolumes {
     this.plugins = plugins;
     this.#catalog = new VolumeCatalog(options, new VolumeBackends(content, loaders));
     this.#users = new VolumeUsers(join(options.dir, USERS));
-    this.gate = new ReplicaGate(options);
+    this.gate = new VolumeReplicaGate(options);
     this.changed = this.#catalog.changed;
     this.staging = new StagedCopies(this.#catalog, options.clock);
     this.#refills = new Refills({ ...options, catalog: this.#catalog, staging: this.staging, tool: this.tool });

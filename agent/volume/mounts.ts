@@ -14,7 +14,7 @@ import { checkMountable } from "./copy-rules.ts";
 import { checkOwnDisk } from "./own-disk.ts";
 import { DATA, copyOf, hasDataDir, isAnonymous } from "./record.ts";
 import { Refills } from "./refill.ts";
-import type { ReplicaGate } from "./replica-gate.ts";
+import type { VolumeReplicaGate } from "./replica-gate.ts";
 import {
   type HoldRequest,
   type VolumeRequest,
@@ -35,7 +35,7 @@ interface MountDeps {
   readonly users: VolumeUsers;
   readonly volumes: {
     readonly copies: LocalCopies;
-    readonly gate: ReplicaGate;
+    readonly gate: VolumeReplicaGate;
     readonly sized: () => Promise<SizedVolumes>;
     readonly tool: VolumeTool;
   };

@@ -21,7 +21,7 @@ interface GateOptions {
   readonly isMember?: () => boolean;
 }
 
-export class ReplicaGate {
+export class VolumeReplicaGate {
   readonly #options: GateOptions;
   /** By volume name. */
   readonly #verdicts = new Map<string, Verdict>();

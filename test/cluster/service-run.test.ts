@@ -104,7 +104,7 @@ test("no task remains, even of a client that was killed or whose output was clos
   assert.ok(names.length > 0);
   const sinceMs = Date.now();
   await lab.until((view) => names.every((name) => view.tasks(name).length === 0) || undefined);
-  assert.ok(Date.now() - sinceMs < 35_000, "a closed connection shortens the lease");
+  assert.ok(Date.now() - sinceMs < 35_000, "a closed connection shortens the keep-alive");
 });
 
 test("a command outlives its node's daemon, and the gap in its output is a failure", async () => {

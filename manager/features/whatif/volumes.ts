@@ -4,7 +4,7 @@ import { humanDuration } from "../../../proto/base/units.ts";
 import { Impact, Impact_Outcome } from "../../../proto/gen/whatif.ts";
 import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { isMoveActive } from "../../../proto/model/volume/move.ts";
-import { isPrimary, isReplica, replicaAgeMs } from "../../../proto/model/volume/replica-health.ts";
+import { isPrimary, isVolumeReplica, replicaAgeMs } from "../../../proto/model/volume/replica-health.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 import { lastBackupOf } from "../../mechanisms/volumes/backups/last-backup.ts";
 import { copyId, copyOn, hostOf, isHome, isHomeInUse } from "../../mechanisms/volumes/copies.ts";
@@ -36,7 +36,7 @@ export function volumeImpacts(outage: Outage): readonly Impact[] {
       ),
     );
   });
-  const replicas = failedIds.flatMap((id) => before.volumes.byNode(id)).filter(isReplica);
+  const replicas = failedIds.flatMap((id) => before.volumes.byNode(id)).filter(isVolumeReplica);
   const relatives = new Set(replicas.flatMap(({ name }) => before.volumes.byName(name)));
   return [
     ...data,
@@ -69,7 +69,7 @@ function dataImpacts(
   writers: readonly NormalizedTask[],
 ): readonly Impact[] {
   const { after, cut, hasQuorum } = outage;
-  if (copy.shared || copy.missing || copy.stale || isReplica(copy)) return [];
+  if (copy.shared || copy.missing || copy.stale || isVolumeReplica(copy)) return [];
   if (!copy.hasData && !isHome(copy) && !writers.some(isServing)) return [];
   const failover = failoverImpact(outage, copy);
   if (failover !== undefined) return [failover];

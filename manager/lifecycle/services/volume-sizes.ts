@@ -45,11 +45,11 @@ export function checkVolumeSizes(view: ReadTx, spec: NormalizedServiceSpec, befo
 /** Nodes that are down, drained or excluded count, because replicas follow once they are available. */
 function checkEnoughNodes(view: ReadTx, spec: NormalizedServiceSpec, before: NormalizedServiceSpec | undefined): void {
   if (spec.task.oneOff !== undefined) return;
-  const replicasOf = (mount: Mount): number => sizedOptionsOf(mount)?.replicas ?? 1;
+  const volumeReplicasOf = (mount: Mount): number => sizedOptionsOf(mount)?.replicas ?? 1;
   const count = view.nodes.count();
   for (const mount of spec.task.container.mounts)
-    if (replicasOf(mount) > Math.max(1, count, ...earlierVolumeMounts(mount, before).map(replicasOf)))
+    if (volumeReplicasOf(mount) > Math.max(1, count, ...earlierVolumeMounts(mount, before).map(volumeReplicasOf)))
       throw preconditionError(
-        `volume ${mount.source || mount.target} needs ${replicasOf(mount)} nodes for its replicas, but the cluster has ${count}: add nodes first, or lower the option replicas`,
+        `volume ${mount.source || mount.target} needs ${volumeReplicasOf(mount)} nodes for its replicas, but the cluster has ${count}: add nodes first, or lower the option replicas`,
       );
 }

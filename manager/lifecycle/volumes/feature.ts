@@ -5,7 +5,7 @@ import type { StagedPasses } from "../../mechanisms/registration/stages.ts";
 import { EpochPass } from "../../mechanisms/volumes/epochs/epoch-pass.ts";
 import { HomePass } from "../../mechanisms/volumes/home-pass.ts";
 import { NeedsPass } from "../../mechanisms/volumes/placement/needs-pass.ts";
-import { ReplicaPass } from "../../mechanisms/volumes/replicas/replica-pass.ts";
+import { VolumeReplicaPass } from "../../mechanisms/volumes/replicas/replica-pass.ts";
 import { FailoverPass } from "../../mechanisms/volumes/failover/pass.ts";
 import { MovePass } from "../../mechanisms/volumes/moves/pass.ts";
 import type { NodeQueryDeps } from "../../mechanisms/calls/query-nodes.ts";
@@ -29,7 +29,13 @@ import { moves } from "../../mechanisms/volumes/operations/moves.ts";
 
 export function passes({ newId }: PassBasics): StagedPasses {
   return {
-    volumes: [new EpochPass(newId), new HomePass(), new NeedsPass(), new ReplicaPass(newId), new FailoverPass(newId)],
+    volumes: [
+      new EpochPass(newId),
+      new HomePass(),
+      new NeedsPass(),
+      new VolumeReplicaPass(newId),
+      new FailoverPass(newId),
+    ],
     "volume moves": [new MovePass(newId)],
   };
 }

@@ -6,7 +6,7 @@ import type { UseVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/vo
 import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { awaitsActivation, lineageOf } from "../../../proto/model/volume/epoch.ts";
-import { isReplica } from "../../../proto/model/volume/replica-health.ts";
+import { isVolumeReplica } from "../../../proto/model/volume/replica-health.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import { dataTitle, isOnHost } from "../../../proto/model/volume/host-path.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
@@ -36,7 +36,7 @@ export function useVolume(tx: WriteTx, { name, nodeRef, serviceRef }: UseVolumeR
   // The copy is recorded as having data even if it is empty, because a home without data would be released as unused.
   else putCopies(tx, withHome(tx, { ...copy, hasData: true }, services));
   for (const other of conflictsOf(tx, name))
-    tx.volumes.update({ ...other, inConflict: false, stale: other.stale || !isReplica(other) });
+    tx.volumes.update({ ...other, inConflict: false, stale: other.stale || !isVolumeReplica(other) });
   const warnings = [
     ...(isOutdated
       ? [
@@ -75,7 +75,7 @@ function usableCopy(tx: ReadTx, node: NormalizedNode, name: string): NormalizedV
   const where = `node ${nodeName(node)}`;
   if (copy.shared)
     throw preconditionError(`volume ${name} on ${where} is on a file server or a plugin: shared storage has no home`);
-  if (isReplica(copy))
+  if (isVolumeReplica(copy))
     throw preconditionError(
       `volume ${name} on ${where} is a replica: promote it with "tsswarm volume failover ${name} --node ${nodeArgument(tx, copy)}"`,
     );

@@ -10,7 +10,7 @@ import {
   type VolumeReport,
 } from "../../../proto/gen/volumes.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
-import { isReplica } from "../../../proto/model/volume/replica-health.ts";
+import { isVolumeReplica } from "../../../proto/model/volume/replica-health.ts";
 import { VOLUME_PAGE_MAX } from "../../../proto/model/volume/volume.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
@@ -57,7 +57,7 @@ export function neededVolumes(view: ReadTx, node: NormalizedNode, names: readonl
     const copy = copyOn(view, node, name);
     const jobs = view.volumeJobs.byVolume(name);
     if (jobs.some(({ nodeId, work }) => nodeId === node.id && work?.$case === "replicate")) return true;
-    if (isReplica(copy)) return !isSurplus(view, copy);
+    if (isVolumeReplica(copy)) return !isSurplus(view, copy);
     return servicesOf(name).length > 0 && !wasMovedAway(view, node, name);
   };
   const hosts = (name: string): readonly string[] =>

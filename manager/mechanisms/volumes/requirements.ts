@@ -20,7 +20,7 @@ import { externalCopiesFor } from "./external.ts";
 import { resumingNodeOf } from "./moves/holds.ts";
 import { awaitsReboot } from "./reboot-hold.ts";
 import { rejoinedCopyOf } from "./rejoined.ts";
-import { hasReplicas } from "./replicas/desired.ts";
+import { hasVolumeReplicas } from "./replicas/desired.ts";
 import { type VolumeTask, type VolumeUse, hasStarted, usesOf } from "./uses.ts";
 import { writersOf } from "./host-paths/last-task.ts";
 import { localCopiesFor, nestedHomeOf, servedCopiesFor } from "./host-paths/requirements.ts";
@@ -142,7 +142,7 @@ export function prefersWaiting(tx: ReadTx, service: NormalizedService): boolean 
   if (hasSingleCopy(service.spec)) return true;
   return (
     volumePolicyOf(tx.clusters.all()[0], service.spec) === "wait" ||
-    hasReplicas(tx, service) ||
+    hasVolumeReplicas(tx, service) ||
     awaitsReboot(tx, service)
   );
 }

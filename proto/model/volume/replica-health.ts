@@ -20,7 +20,7 @@ interface Service {
   readonly spec?: ServiceSpec | undefined;
 }
 
-export interface Replica<Copy> {
+export interface VolumeReplica<Copy> {
   readonly copy: Copy;
   /** Undefined until its first transfer is complete. */
   readonly ageMs: number | undefined;
@@ -32,7 +32,7 @@ export interface ReplicaHealth<Copy> {
   /** The number of replicas that it should have, without the home. */
   readonly desired: number;
   /** The freshest first. Surplus replicas are left out. */
-  readonly replicas: readonly Replica<Copy>[];
+  readonly replicas: readonly VolumeReplica<Copy>[];
   /** "missing" if fewer than `desired` are complete. */
   readonly state: "ok" | "outdated" | "missing";
   /** For an alert. Empty if the state is "ok". */
@@ -43,11 +43,11 @@ export interface ReplicaHealth<Copy> {
 
 /** Returns undefined unless the copy is a complete replica. */
 export function replicaAgeMs(copy: VolumeCopy, now: UnixMs): number | undefined {
-  const atMs = isReplica(copy) ? (copy.disk?.replicatedAtMs ?? 0) : 0;
+  const atMs = isVolumeReplica(copy) ? (copy.disk?.replicatedAtMs ?? 0) : 0;
   return atMs === 0 ? undefined : Math.max(0, now - atMs);
 }
 
-export function isReplica(copy: VolumeCopy): boolean {
+export function isVolumeReplica(copy: VolumeCopy): boolean {
   return diskStateOf(copy) === VolumeDisk_State.REPLICA && !awaitsActivation(copy);
 }
 
@@ -103,11 +103,11 @@ export function replicaHealth<Copy extends VolumeCopy>(
 }
 
 /** The replicas of the home's lineage, the freshest first. */
-export function replicasOf<Copy extends VolumeCopy>(home: VolumeCopy, copies: readonly Copy[]): readonly Copy[] {
+export function volumeReplicasOf<Copy extends VolumeCopy>(home: VolumeCopy, copies: readonly Copy[]): readonly Copy[] {
   const lineage = lineageOf(home);
   const rank = ({ disk }: Copy, key: "epoch" | "replicatedAtMs"): number => (disk?.replicatedAtMs ? disk[key] : 0);
   return copies
-    .filter((copy) => copy.id !== home.id && isReplica(copy) && lineage !== "" && lineageOf(copy) === lineage)
+    .filter((copy) => copy.id !== home.id && isVolumeReplica(copy) && lineage !== "" && lineageOf(copy) === lineage)
     .sort(
       (a, b) =>
         rank(b, "epoch") - rank(a, "epoch") ||
@@ -130,7 +130,7 @@ function healthOf<Copy extends VolumeCopy>(
 ): ReplicaHealth<Copy> {
   const desired = options.replicas - 1;
   const limitMs = replicaAgeLimitMs(options.replicaIntervalMs);
-  const replicas = replicasOf(home, copies)
+  const replicas = volumeReplicasOf(home, copies)
     .slice(0, desired)
     .map((copy) => {
       const ageMs = replicaAgeMs(copy, now);

@@ -16,7 +16,7 @@ export const SIZED_OPTIONS: readonly string[] = ["size", "replicas", "replica-in
 export const CAPACITY_BYTES_MIN: number = 128 * 2 ** 20;
 /** Just under the largest file that ext4 can hold. */
 export const CAPACITY_BYTES_MAX: number = 15 * 2 ** 40;
-export const REPLICAS_MAX = 5;
+export const VOLUME_REPLICAS_MAX = 5;
 export const REPLICA_INTERVAL_DEFAULT_MS = 60_000;
 export const REPLICA_INTERVAL_MIN_MS = 10_000;
 export const REPLICA_INTERVAL_MAX_MS = 86_400_000;
@@ -96,10 +96,10 @@ function parseCapacity(text: string): number {
 }
 
 function parseReplicas(text: string): number {
-  if (/^[1-9]$/.test(text) && Number(text) <= REPLICAS_MAX) return Number(text);
+  if (/^[1-9]$/.test(text) && Number(text) <= VOLUME_REPLICAS_MAX) return Number(text);
   throw invalidOption(
     { key: "replicas", text },
-    `a number from 1 to ${REPLICAS_MAX}, which includes the volume itself`,
+    `a number from 1 to ${VOLUME_REPLICAS_MAX}, which includes the volume itself`,
   );
 }
 

@@ -6,7 +6,7 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedServiceSpec, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { epochOf, awaitsPromotion } from "../../../proto/model/volume/epoch.ts";
-import { isReplica } from "../../../proto/model/volume/replica-health.ts";
+import { isVolumeReplica } from "../../../proto/model/volume/replica-health.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
 import { Operators } from "../operators.ts";
 import type { Feature, World } from "./feature.ts";
@@ -82,5 +82,7 @@ function homeOf(view: ReadTx): NormalizedVolumeCopy | undefined {
 
 function hasReplica(view: ReadTx): boolean {
   const home = homeOf(view);
-  return view.volumes.byName(REPLICATED).some((copy) => isReplica(copy) && copy.disk?.epoch === home?.disk?.epoch);
+  return view.volumes
+    .byName(REPLICATED)
+    .some((copy) => isVolumeReplica(copy) && copy.disk?.epoch === home?.disk?.epoch);
 }

@@ -47,7 +47,7 @@ export async function runCommand(
     return await Promise.race([exited, watchTask<never>(waiter, jobId, () => undefined)]);
   } finally {
     running.abort(new SwarmError("Cancelled", "the command has exited"));
-    // If this fails, the leader removes the job when its lease expires.
+    // If this fails, the leader removes the job when its keep-alive expires.
     await control
       .removeService({ ref: jobId }, { signal: client.signal, timeoutMs: REMOVE_MS_MAX })
       .catch(() => undefined);

@@ -1,4 +1,4 @@
-// Keeps a replica of the cluster's state for one user, through a single watch that reconnects. The last state remains
+// Keeps a copy of the cluster's state for one user, through a single watch that reconnects. The last state remains
 // while the watch is down, unless it belongs to another cluster or to permissions that the user no longer has.
 
 import { Backoff } from "../../../../proto/base/backoff.ts";

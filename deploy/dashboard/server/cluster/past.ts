@@ -7,7 +7,7 @@ import { StoreChange } from "../../../../proto/gen/control.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";
 import type { DaemonClient } from "../../../client/client.ts";
 import { controlAt } from "../../../client/queries/history.ts";
-import { Replica, type Snapshot } from "./snapshot.ts";
+import { MutableSnapshot, type Snapshot } from "./snapshot.ts";
 
 const READ_MS = 30_000;
 const CACHED_MAX = 4;
@@ -31,7 +31,7 @@ export function readPast(
     const local = await client.local();
     const { isCutOff } = await local.openPast({ atMs }, options);
     const control = controlAt(local, atMs);
-    const snapshot = new Replica();
+    const snapshot = new MutableSnapshot();
     const add = (object: StoreChange["object"]): void => snapshot.apply({ ...StoreChange.create(), object });
     for await (const { nodes } of control.listNodes(all, options))
       for (const value of nodes) add({ $case: "node", value });

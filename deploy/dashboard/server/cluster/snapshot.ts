@@ -87,7 +87,7 @@ class TaskIndex {
 
 const NO_TASKS: readonly NormalizedTask[] = [];
 
-export class Replica implements Snapshot {
+export class MutableSnapshot implements Snapshot {
   readonly nodes: Map<string, NormalizedNode> = new Map();
   readonly services: Map<string, NormalizedService> = new Map();
   readonly tasks: Map<string, NormalizedTask> = new Map();

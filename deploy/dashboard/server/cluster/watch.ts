@@ -8,7 +8,7 @@ import type { ViewContext } from "../handlers.ts";
 import { scoped } from "./connection.ts";
 import { type Identity, identify } from "./identity.ts";
 import { decodeWatchMessage } from "./pool.ts";
-import { Replica, type Snapshot, WATCHED_KINDS } from "./snapshot.ts";
+import { MutableSnapshot, type Snapshot, WATCHED_KINDS } from "./snapshot.ts";
 
 /** Longer than the client's own search for a manager, whose error is more specific. */
 const CONNECT_MS = 30_000;
@@ -72,15 +72,15 @@ interface FollowOptions extends Pick<WatchOptions, "onSnapshot"> {
 }
 
 async function follow({ control, kinds, onMessage, onSnapshot }: FollowOptions, signal: AbortSignal): Promise<never> {
-  const replica = new Replica();
+  const snapshot = new MutableSnapshot();
   let isComplete = false;
   const request = { kinds, serviceId: "", includePresent: true, coalesceMs: COALESCE_MS };
   for await (const { changes } of control.watch(request, { signal, decode: decodeWatchMessage })) {
     signal.throwIfAborted();
     onMessage();
-    for (const change of changes) replica.apply(change);
+    for (const change of changes) snapshot.apply(change);
     isComplete ||= changes.length === 0;
-    if (isComplete) onSnapshot(replica);
+    if (isComplete) onSnapshot(snapshot);
   }
   throw unavailable("the daemon ended the watch");
 }

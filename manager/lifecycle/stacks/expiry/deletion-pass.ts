@@ -6,7 +6,7 @@ import type { UnixMs } from "../../../../proto/base/clock.ts";
 import type { VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
-import { isReplica } from "../../../../proto/model/volume/replica-health.ts";
+import { isVolumeReplica } from "../../../../proto/model/volume/replica-health.ts";
 import { type NewId, type Pass, type Run, type StepResult, visit } from "../../../mechanisms/passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import { isOnDownNode } from "../../../persistence/store/lookups.ts";
@@ -78,13 +78,13 @@ export class DeletionPass implements Pass {
       else if (isFinished(job)) this.#wakes.set(name, now + RETRY_MS);
     }
     // Replicas go last, because a standalone container may turn out to use the volume.
-    const holdsReplicas = copies.some((copy) => !isReplica(copy) && !isOnDownNode(tx, copy));
+    const holdsReplicas = copies.some((copy) => !isVolumeReplica(copy) && !isOnDownNode(tx, copy));
     for (const copy of copies) {
       const { expiryId: ownerId = "", nodeId, stack = "" } = copy;
       const createdAtMs = awaitsFirstReport(copy) ? UNREPORTED_AT_MS : copy.createdAtMs;
       const mayYetCreate =
         awaitsFirstReport(copy) && tx.tasks.byService(ownerId).some((task) => task.nodeId === nodeId);
-      const isWaiting = isOnDownNode(tx, copy) || (holdsReplicas && isReplica(copy)) || mayYetCreate;
+      const isWaiting = isOnDownNode(tx, copy) || (holdsReplicas && isVolumeReplica(copy)) || mayYetCreate;
       if (isWaiting || jobs.some((job) => job.nodeId === nodeId)) continue;
       if (!tx.fits(limit, [copy])) return "full";
       const work = { $case: "remove", value: { stack, createdAtMs, waits: true } } as const;

@@ -12,7 +12,7 @@ import { isBehindNat } from "../../../../proto/model/network/nat.ts";
 import { nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { diskStateOf } from "../../../../proto/model/volume/epoch.ts";
-import { isReplica, replicaAgeMs } from "../../../../proto/model/volume/replica-health.ts";
+import { isVolumeReplica, replicaAgeMs } from "../../../../proto/model/volume/replica-health.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { claimantsOf } from "../../../mechanisms/volumes/admission.ts";
@@ -100,7 +100,9 @@ function warningsOf(tx: ReadTx, first: NormalizedVolumeCopy, promotions: readonl
       ? "may still be up behind NAT, with its containers running"
       : "still responds, so its containers are probably running";
   const sealed = relativesOf(tx, first).filter((copy) => diskStateOf(copy) === VolumeDisk_State.SEALED);
-  const unrelated = tx.volumes.byName(first.name).filter((copy) => isReplica(first) && isHome(copy) && copy.hasData);
+  const unrelated = tx.volumes
+    .byName(first.name)
+    .filter((copy) => isVolumeReplica(first) && isHome(copy) && copy.hasData);
   return [
     ...unrelated.map((copy) =>
       asWarning(

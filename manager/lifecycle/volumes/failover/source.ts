@@ -6,7 +6,7 @@ import type { NormalizedTask, NormalizedVolumeCopy } from "../../../../proto/mod
 import { taskName } from "../../../../proto/model/task/name.ts";
 import { TaskState, isTerminal } from "../../../../proto/model/task/state.ts";
 import { lineageOf } from "../../../../proto/model/volume/epoch.ts";
-import { isPrimary, isReplica } from "../../../../proto/model/volume/replica-health.ts";
+import { isPrimary, isVolumeReplica } from "../../../../proto/model/volume/replica-health.ts";
 import { mountSourceForSlot } from "../../../../proto/model/volume/storage.ts";
 import { unlockAdvice } from "../../../../proto/model/autolock/locked.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
@@ -26,7 +26,7 @@ export function findSource(tx: ReadTx, name: string, nodeId: string | undefined)
     throw notFound(`no node has a volume ${name}: "tsswarm volume ls --cluster" lists the volumes`);
   const lineages = Map.groupBy(copies, lineageOf).values();
   const sources = [...lineages]
-    .flatMap((own) => own.find(isHome) ?? own.find(isPrimary) ?? own.find(isReplica) ?? [])
+    .flatMap((own) => own.find(isHome) ?? own.find(isPrimary) ?? own.find(isVolumeReplica) ?? [])
     .filter((source) => promotable(tx, source).length > 0);
   const onNode = sources.filter((source) => promotable(tx, source).some((replica) => replica.nodeId === nodeId));
   const current = sources.filter(isPrimary);
@@ -51,7 +51,7 @@ export function unconfirmedExit(tx: ReadTx, sources: readonly NormalizedVolumeCo
   const { name, nodeId } = source;
   const host = hostOf(tx, source);
   const state = tx.nodes.get(nodeId)?.status.state;
-  if (isReplica(source) || (state === NodeStatus_State.READY && whyBlocked(tx, source) !== undefined))
+  if (isVolumeReplica(source) || (state === NodeStatus_State.READY && whyBlocked(tx, source) !== undefined))
     return `the node that last wrote to volume ${name} is unknown: make sure that it is off`;
   const tasks = tx.tasks.byNode(nodeId).filter((task) => mountsAny(task, sources));
   const writer = tasks.find(mayWrite);

@@ -6,7 +6,7 @@ import { VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
 import type { ActivateWork } from "../../../../proto/gen/volume-jobs.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import type { NormalizedVolumeRestore } from "../../../../proto/model/volume/objects.ts";
-import { isReplica } from "../../../../proto/model/volume/replica-health.ts";
+import { isVolumeReplica } from "../../../../proto/model/volume/replica-health.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { NewId } from "../../passes/pass.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
@@ -71,7 +71,7 @@ export function install(tx: WriteTx, installation: Installation): VolumeRestoreS
     return now;
   }
   if (error !== "" && hasFailed(job)) return { error };
-  const hasNothingToLose = !copy.hasData || isReplica(copy);
+  const hasNothingToLose = !copy.hasData || isVolumeReplica(copy);
   if (error !== "" && hasNothingToLose && outrank(tx, installation, work)) return { error };
   return awaitNode(tx, installation, hasFailed(job) ? job.status.error : "");
 }

@@ -7,7 +7,7 @@ import { VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
 import type { VolumeActivation } from "../../../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { epochOf, lineageOf } from "../../../../proto/model/volume/epoch.ts";
-import { isReplica } from "../../../../proto/model/volume/replica-health.ts";
+import { isVolumeReplica } from "../../../../proto/model/volume/replica-health.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { putCopies, withHome } from "../copies.ts";
 import { originFrom, predatesOrigin, withNewOrigin } from "../origin.ts";
@@ -86,7 +86,7 @@ function plan(
   );
   const names = [...new Set([...services, ...replaced.flatMap(({ homeOf }) => homeOf)])];
   const source = replaced.find((other) =>
-    stagedId === "" ? isReplica(copy) && lineageOf(other) === lineage : isMoved(tx, other, copy.nodeId),
+    stagedId === "" ? isVolumeReplica(copy) && lineageOf(other) === lineage : isMoved(tx, other, copy.nodeId),
   );
   const kept = stagedId === "" && tx.volumes.get(copy.id) !== undefined ? originFrom(copy) : {};
   const isOtherData = source === undefined ? copy.stale : stagedId === "" && predatesOrigin(copy, source);

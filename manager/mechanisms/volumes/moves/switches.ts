@@ -1,7 +1,7 @@
 // Finds the volumes that can switch to a replica before their host shuts down. A switch is an ordinary move.
 
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
-import { replicasOf } from "../../../../proto/model/volume/replica-health.ts";
+import { volumeReplicasOf } from "../../../../proto/model/volume/replica-health.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { copyOn } from "../copies.ts";
 import { type MoveGroup, desiredTasksOf } from "./group.ts";
@@ -31,7 +31,7 @@ export function switchesOn(tx: ReadTx, node: NormalizedNode): readonly Switch[] 
 /** The nodes whose replica is complete and follows this home, the freshest first. */
 export function replicaNodeIds(tx: ReadTx, home: NormalizedVolumeCopy): readonly string[] {
   const following = tx.volumeJobs.byOwner(home.id).map(({ nodeId }) => nodeId);
-  return replicasOf(home, tx.volumes.byName(home.name))
+  return volumeReplicasOf(home, tx.volumes.byName(home.name))
     .filter(({ disk, nodeId }) => (disk?.replicatedAtMs ?? 0) > 0 && following.includes(nodeId))
     .map(({ nodeId }) => nodeId);
 }

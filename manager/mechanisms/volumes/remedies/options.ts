@@ -6,7 +6,7 @@ import { nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedService, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { backupTimeText } from "../../../../proto/model/volume/backup-age.ts";
 import { awaitsActivation, epochOf } from "../../../../proto/model/volume/epoch.ts";
-import { isReplica } from "../../../../proto/model/volume/replica-health.ts";
+import { isVolumeReplica } from "../../../../proto/model/volume/replica-health.ts";
 import { isHostPath, isOnHost } from "../../../../proto/model/volume/host-path.ts";
 import { isAvailable } from "../../placement/filters.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
@@ -132,7 +132,7 @@ export function restores(tx: ReadTx, lost: NormalizedVolumeCopy, startsEmpty = f
 export function choices(tx: ReadTx, copies: readonly NormalizedVolumeCopy[]): readonly Remedy[] {
   return copies
     .filter((copy) => mayHaveData(tx, copy) && !copy.shared)
-    .filter((copy) => !isReplica(copy) && !awaitsActivation(copy))
+    .filter((copy) => !isVolumeReplica(copy) && !awaitsActivation(copy))
     .sort((a, b) => epochOf(b) - epochOf(a) || (a.id < b.id ? -1 : 1))
     .slice(0, CHOICES_MAX)
     .map((copy) => ({

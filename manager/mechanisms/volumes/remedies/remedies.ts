@@ -15,7 +15,7 @@ import { hostOf, isHome, isHomeInUse } from "../copies.ts";
 import { awaitsOperation, relativesOf, isOutdated, whyBlocked } from "../epochs/blocked.ts";
 import { unmountedAt } from "../host-paths/path-mounts.ts";
 import { hasLeft, rejoinedCopyOf } from "../rejoined.ts";
-import { hasReplicas, servicesOn } from "../replicas/desired.ts";
+import { hasVolumeReplicas, servicesOn } from "../replicas/desired.ts";
 import {
   type Remedy,
   choices,
@@ -182,7 +182,7 @@ function draining(tx: ReadTx, copy: NormalizedVolumeCopy): Remedy {
 }
 
 function leavingBehind(tx: ReadTx, service: NormalizedService | undefined): readonly Remedy[] {
-  if (service === undefined || hasReplicas(tx, service)) return [];
+  if (service === undefined || hasVolumeReplicas(tx, service)) return [];
   const command = `tsswarm service update --on-volume-unavailable empty ${service.spec.name}`;
   return [{ kind: "forget", action: "leave the data behind", command, isForDeployers: true }];
 }

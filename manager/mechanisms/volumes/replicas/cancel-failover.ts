@@ -10,7 +10,7 @@ import {
   awaitsCancellation,
   awaitsPromotion,
 } from "../../../../proto/model/volume/epoch.ts";
-import { isReplica } from "../../../../proto/model/volume/replica-health.ts";
+import { isVolumeReplica } from "../../../../proto/model/volume/replica-health.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { hostOf } from "../copies.ts";
 import { activationWrites } from "../epochs/activate.ts";
@@ -63,7 +63,7 @@ function oldHomeOf(tx: ReadTx, replica: NormalizedVolumeCopy): NormalizedVolumeC
   const newest = Math.max(...[replica, ...relativesOf(tx, replica)].map(({ disk }) => disk?.epoch ?? 0));
   const rankOf = (copy: NormalizedVolumeCopy): number => Math.max(epochOf(copy), (copy.undoneEpoch ?? -1) + 1);
   return relativesOf(tx, replica)
-    .filter((copy) => copy.retirement !== undefined && !isReplica(copy) && rankOf(copy) >= newest)
+    .filter((copy) => copy.retirement !== undefined && !isVolumeReplica(copy) && rankOf(copy) >= newest)
     .sort((a, b) => rankOf(b) - rankOf(a))[0];
 }
 

@@ -31,7 +31,7 @@ export function desiredOptionsOf(tx: ReadTx, copy: NormalizedVolumeCopy): SizedO
 /**
  * Whether the service requests replicas for one of its volumes, or has its home on a volume that was created with them.
  */
-export function hasReplicas(tx: ReadTx, service: NormalizedService): boolean {
+export function hasVolumeReplicas(tx: ReadTx, service: NormalizedService): boolean {
   const isReplicated = ({ disk, homeOf }: NormalizedVolumeCopy): boolean =>
     (disk?.replicas ?? 0) > 1 && homeOf.includes(service.spec.name);
   return homedMounts(service).some((mount) => {

@@ -16,7 +16,7 @@ import { whyBlocked } from "../epochs/blocked.ts";
 import { operationOn } from "../epochs/busy.ts";
 import { VolumeNames } from "../names.ts";
 import { desiredOptionsOf, mountsWithoutHome } from "./desired.ts";
-import { placeReplicas } from "./placement.ts";
+import { placeVolumeReplicas } from "./placement.ts";
 
 export type DesiredJob = Pick<VolumeJob, "nodeId" | "ownerId" | "peerNodeId" | "volume"> & {
   readonly work: NonNullable<VolumeJob["work"]>;
@@ -27,7 +27,7 @@ export interface Source {
   readonly options: SizedOptions;
 }
 
-export function isReplicaJob({ work }: VolumeJob): boolean {
+export function isVolumeReplicaJob({ work }: VolumeJob): boolean {
   return work?.$case === "replicate" || work?.$case === "resize";
 }
 
@@ -68,7 +68,7 @@ export function desiredJobs(
       ({ phase, volumes }) =>
         phase > VolumeMove_Phase.PREPARING && phase < VolumeMove_Phase.STARTING && volumes.includes(home.name),
     )?.targetNodeId;
-  const { nodeIds, recheckAtMs } = placeReplicas(tx, { home, options, jobs, moveTargetId }, stalls);
+  const { nodeIds, recheckAtMs } = placeVolumeReplicas(tx, { home, options, jobs, moveTargetId }, stalls);
   const work = { $case: "replicate", value: { lineage: lineageOf(home), epoch: epochOf(home), intervalMs } } as const;
   const replicate = nodeIds.map((nodeId) => ({ ...own, nodeId, peerNodeId: home.nodeId, work }));
   return { jobs: [...resize, ...replicate], recheckAtMs };

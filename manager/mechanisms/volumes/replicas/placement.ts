@@ -11,7 +11,7 @@ import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/mod
 import { diskStateOf, lineageOf } from "../../../../proto/model/volume/epoch.ts";
 import { hasFailed } from "../../../../proto/model/volume/jobs.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
-import { isReplica, replicaAgeLimitMs } from "../../../../proto/model/volume/replica-health.ts";
+import { isVolumeReplica, replicaAgeLimitMs } from "../../../../proto/model/volume/replica-health.ts";
 import type { SizedOptions } from "../../../../proto/model/volume/sized.ts";
 import { hasBtrfs, isAvailable } from "../../placement/filters.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
@@ -49,13 +49,13 @@ interface Candidate {
   readonly load: number;
 }
 
-export interface ReplicaPlacement {
+export interface VolumeReplicaPlacement {
   readonly nodeIds: readonly string[];
   /** When the result may change without an event. */
   readonly recheckAtMs: UnixMs;
 }
 
-export function placeReplicas(tx: ReadTx, volume: Replicated, stalls: Stalls): ReplicaPlacement {
+export function placeVolumeReplicas(tx: ReadTx, volume: Replicated, stalls: Stalls): VolumeReplicaPlacement {
   const { now } = stalls;
   const replicated = { ...volume, rule: ruleOf(tx, volume.home) };
   const { home, moveTargetId, options, rule } = replicated;
@@ -103,7 +103,7 @@ function isComplete(tx: ReadTx, home: NormalizedVolumeCopy, nodeId: string): boo
 
 function replicatedAt(tx: ReadTx, home: NormalizedVolumeCopy, nodeId: string): UnixMs {
   const copy = tx.volumes.get(copyId({ name: home.name, nodeId }));
-  const isOwn = copy !== undefined && isReplica(copy) && lineageOf(copy) === lineageOf(home);
+  const isOwn = copy !== undefined && isVolumeReplica(copy) && lineageOf(copy) === lineageOf(home);
   return isOwn ? (copy.disk?.replicatedAtMs ?? 0) : 0;
 }
 
@@ -166,7 +166,7 @@ function costOn(tx: ReadTx, home: NormalizedVolumeCopy, nodeId: string): number 
   const copy = tx.volumes.get(copyId({ name: home.name, nodeId }));
   if (copy === undefined) return NEW_COPY_COST;
   if (lineageOf(copy) !== lineageOf(home) || (copy.disk?.capacityBytes ?? 0) === 0) return Infinity;
-  if (isReplica(copy)) return isComplete(tx, home, nodeId) ? 0 : 1;
+  if (isVolumeReplica(copy)) return isComplete(tx, home, nodeId) ? 0 : 1;
   return diskStateOf(copy) === VolumeDisk_State.RETIRED || isBeingRetired(tx, home, nodeId) ? 2 : Infinity;
 }
 

@@ -2,7 +2,7 @@
 
 import { nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
-import { replicasOf } from "../../../../proto/model/volume/replica-health.ts";
+import { volumeReplicasOf } from "../../../../proto/model/volume/replica-health.ts";
 import { isAvailable } from "../../placement/filters.ts";
 import { rejectedByState } from "../../placement/rejections.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
@@ -16,7 +16,7 @@ export interface Promotion {
 
 /** The complete replicas that could replace `source`, which may itself be one. The freshest comes first. */
 export function promotable(tx: ReadTx, source: NormalizedVolumeCopy): readonly NormalizedVolumeCopy[] {
-  return replicasOf({ ...source, id: "" }, tx.volumes.byName(source.name)).filter(
+  return volumeReplicasOf({ ...source, id: "" }, tx.volumes.byName(source.name)).filter(
     ({ disk, missing }) => !missing && (disk?.replicatedAtMs ?? 0) > 0,
   );
 }

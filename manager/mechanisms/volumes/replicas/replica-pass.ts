@@ -18,7 +18,7 @@ import { operationOn } from "../epochs/busy.ts";
 import { awaitedReports } from "../epochs/conflicts.ts";
 import { createJob } from "../jobs.ts";
 import { continueCancellation } from "./cancel-failover.ts";
-import { type DesiredJob, type Source, desiredJobs, isReplicaJob, sourcesOf } from "./jobs.ts";
+import { type DesiredJob, type Source, desiredJobs, isVolumeReplicaJob, sourcesOf } from "./jobs.ts";
 import { checkedTimeOf, mayGrow, pendingGrowthOf, sizeCheckFor, sizeCheckOf } from "./size-check.ts";
 
 /** The delay before a failed replicate job is replaced. A failed growth is never repeated. */
@@ -26,7 +26,7 @@ const RETRY_MS = 60_000;
 /** A change of one of these may affect any sized volume. */
 const SHARED_KINDS: ReadonlySet<string> = new Set(["node", "service", "cluster", "volumeMove"]);
 
-export class ReplicaPass implements Pass {
+export class VolumeReplicaPass implements Pass {
   readonly name = "replicas";
   readonly #newId: NewId;
   /** Volume names. */
@@ -47,7 +47,8 @@ export class ReplicaPass implements Pass {
       const { disk, name } = event.object;
       if ((disk?.capacityBytes ?? 0) > 0 || this.#sized.has(name)) this.#dirty.add(name);
     } else if (event.kind === "volumeJob") {
-      if (isReplicaJob(event.object) || this.#sized.has(event.object.volume)) this.#dirty.add(event.object.volume);
+      if (isVolumeReplicaJob(event.object) || this.#sized.has(event.object.volume))
+        this.#dirty.add(event.object.volume);
     } else this.#isAllDirty ||= SHARED_KINDS.has(event.kind);
   }
 
@@ -66,7 +67,7 @@ export class ReplicaPass implements Pass {
     const cancelled = copies.find(awaitsCancellation);
     if (cancelled !== undefined && !continueCancellation(tx, cancelled, run.limit)) return "full";
     const sources = sourcesOf(tx, name);
-    for (const job of tx.volumeJobs.byVolume(name).filter(isReplicaJob)) {
+    for (const job of tx.volumeJobs.byVolume(name).filter(isVolumeReplicaJob)) {
       if (sources.some(({ home }) => home.id === job.ownerId)) continue;
       if (!tx.fits(run.limit, [job])) return "full";
       tx.volumeJobs.remove(job.id);
@@ -80,7 +81,7 @@ export class ReplicaPass implements Pass {
     const { home } = source;
     const { id, name } = home;
     const { jobs, recheckAtMs } = desiredJobs(tx, source, stalls);
-    const stored = tx.volumeJobs.byOwner(id).filter(isReplicaJob);
+    const stored = tx.volumeJobs.byOwner(id).filter(isVolumeReplicaJob);
     const kept = stored.filter((job) => retryTimeOf(job) > now && jobs.some((desired) => isSame(job, desired)));
     const abortsGrowth = stored.some((job) => !kept.includes(job) && mayGrow(job, home));
     const check = abortsGrowth ? undefined : sizeCheckOf(tx, home);

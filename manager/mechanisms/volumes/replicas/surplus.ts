@@ -3,7 +3,7 @@
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { lineageOf } from "../../../../proto/model/volume/epoch.ts";
-import { replicasOf } from "../../../../proto/model/volume/replica-health.ts";
+import { volumeReplicasOf } from "../../../../proto/model/volume/replica-health.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { operationOn } from "../epochs/busy.ts";
 import { sourcesOf } from "./jobs.ts";
@@ -16,7 +16,7 @@ export function isSurplus(tx: ReadTx, replica: NormalizedVolumeCopy): boolean {
   const { home, options } = source;
   if (home.missing || tx.nodes.get(home.nodeId)?.status.state !== NodeStatus_State.READY) return false;
   const holders = new Set(tx.volumeJobs.byOwner(home.id).map(({ nodeId }) => nodeId));
-  const maintained = replicasOf(home, tx.volumes.byName(name)).filter(
+  const maintained = volumeReplicasOf(home, tx.volumes.byName(name)).filter(
     ({ disk, nodeId }) => holders.has(nodeId) && (disk?.replicatedAtMs ?? 0) > 0,
   );
   return !holders.has(replica.nodeId) && maintained.length >= options.replicas - 1;

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { roleText } from "../../../../deploy/dashboard/api/nodes.ts";
 import { diff } from "../../../../deploy/dashboard/api/patch.ts";
-import { Replica } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
+import { MutableSnapshot } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
 import { nodeHealth } from "../../../../deploy/dashboard/server/views/nodes/health.ts";
 import { overviewOf } from "../../../../deploy/dashboard/server/views/overview.ts";
 import * as masks from "../../../../manager/control/view/tasks.ts";
@@ -63,9 +63,9 @@ const pending = { nodeId: "", status: { state: TaskState.PENDING, error: "no sui
 const crashing = [service("api"), task("api.1.1", failed), task("api.1.2", failed), task("api.1.3", failed)];
 
 function overview(objects: readonly Stored[], nowMs = NOW_MS): ReturnType<typeof overviewOf> {
-  const replica = new Replica();
-  for (const object of objects) replica.apply({ ...StoreChange.create(), object });
-  return overviewOf(replica, nowMs);
+  const snapshot = new MutableSnapshot();
+  for (const object of objects) snapshot.apply({ ...StoreChange.create(), object });
+  return overviewOf(snapshot, nowMs);
 }
 
 function attention(objects: readonly Stored[], nowMs = NOW_MS): readonly string[] {

@@ -6,7 +6,7 @@ import { setImmediate } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { decodeWatchMessage } from "../../../../deploy/dashboard/server/cluster/pool.ts";
-import { Replica } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
+import { MutableSnapshot } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
 import { task as masked } from "../../../../manager/control/view/tasks.ts";
 import { StoreChange_Action as Action, WatchMessage } from "../../../../proto/gen/control.ts";
 import { Task } from "../../../../proto/gen/objects.ts";
@@ -18,19 +18,19 @@ const gc = runInNewContext("gc") as () => void;
 const taskOf = (id: string): Task =>
   Task.create({ id, serviceId: "s1", nodeId: "n1", spec: { container: { env: ["PASSWORD=hunter2"] } } });
 
-function send(value: Task, replica = new Replica(), action: Action = Action.CREATE): Replica {
+function send(value: Task, snapshot = new MutableSnapshot(), action: Action = Action.CREATE): MutableSnapshot {
   const bytes = WatchMessage.encode({ version: 1, changes: [{ action, object: { $case: "task", value } }] }).finish();
-  for (const change of decodeWatchMessage(bytes).changes) replica.apply(change);
-  return replica;
+  for (const change of decodeWatchMessage(bytes).changes) snapshot.apply(change);
+  return snapshot;
 }
 
 test("an object is shared and frozen, whether it was created, updated or read from history", () => {
   const value = taskOf("shared");
   const shared = send(value).tasks.get("shared");
-  const past = new Replica();
+  const past = new MutableSnapshot();
   past.apply({ action: Action.CREATE, object: { $case: "task", value } });
   assert.deepEqual(shared, normalizeTask(value));
-  for (const other of [send(value), send(value, new Replica(), Action.UPDATE), past])
+  for (const other of [send(value), send(value, new MutableSnapshot(), Action.UPDATE), past])
     assert.equal(other.tasksOn("n1")[0], shared);
   assert.throws(() => (shared.spec.container.env as string[]).push("A=1"), TypeError);
 });
@@ -69,9 +69,9 @@ test("the decoder agrees with the generated one, also on unknown fields and on k
   );
   const known = WatchMessage.encode(WatchMessage.create({ version: 2 ** 40, changes: [...changes, {}] })).finish();
   const bytes = Uint8Array.from([...known, 0x7a, 1, 0]);
-  const replica = new Replica();
+  const snapshot = new MutableSnapshot();
   for (const change of decodeWatchMessage(bytes).changes) {
     assert.deepEqual(decodeWatchMessage(bytes), WatchMessage.decode(bytes));
-    replica.apply(change);
+    snapshot.apply(change);
   }
 });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Routing, routingOf } from "../../../../deploy/client/queries/routes.ts";
-import { Replica } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
+import { MutableSnapshot } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
 import type { ViewContext } from "../../../../deploy/dashboard/server/handlers.ts";
 import { fileRows } from "../../../../deploy/dashboard/server/views/resources/files.ts";
 import { ROUTE_VIEWS, routeProblems } from "../../../../deploy/dashboard/server/views/routes.ts";
@@ -33,7 +33,7 @@ function context(
   listRoutes: () => readonly ListRoutesResponse[],
   isPast = false,
 ): ViewContext {
-  const snapshot = new Replica();
+  const snapshot = new MutableSnapshot();
   const routes = { routes: hosts.map((host) => ({ hosts: [host], port: 80 })) };
   const value = Service.create({ id: "s1", spec: { name: "web", routes } });
   snapshot.apply({ ...StoreChange.create(), object: { $case: "service", value } });
@@ -41,7 +41,7 @@ function context(
 }
 
 test("a secret that only a route names is in use", () => {
-  const snapshot = new Replica();
+  const snapshot = new MutableSnapshot();
   const routes = { routes: [{ hosts: ["a.test"], certSecret: "TLS", keySecret: "TLS" }] };
   snapshot.apply(
     StoreChange.create({ object: { $case: "service", value: { id: "s", spec: { name: "web", routes } } } }),

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Replica } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
+import { MutableSnapshot } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
 import type { ViewContext } from "../../../../deploy/dashboard/server/handlers.ts";
 import { VOLUME_VIEWS } from "../../../../deploy/dashboard/server/views/volumes.ts";
 import { attentionOf } from "../../../../deploy/dashboard/server/views/overview/attention.ts";
@@ -19,10 +19,10 @@ import { backupState, homeCopy, replicaCopy, volumeMove } from "../../../support
 
 const NOW_MS = 100_000_000;
 
-function snapshotOf(...objects: readonly StoreChange["object"][]): Replica {
-  const replica = new Replica();
-  for (const object of objects) replica.apply({ ...StoreChange.create(), object });
-  return replica;
+function snapshotOf(...objects: readonly StoreChange["object"][]): MutableSnapshot {
+  const snapshot = new MutableSnapshot();
+  for (const object of objects) snapshot.apply({ ...StoreChange.create(), object });
+  return snapshot;
 }
 
 test("a move shows the progress of its current pass over all volumes", () => {

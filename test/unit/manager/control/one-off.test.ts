@@ -1,4 +1,4 @@
-// The job of a `service run`: what it inherits, its volumes, its lease, and the changes that happen around it.
+// The job of a `service run`: what it inherits, its volumes, its keep-alive, and the changes that happen around it.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

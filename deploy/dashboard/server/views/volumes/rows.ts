@@ -10,7 +10,7 @@ import {
   backupSummaries,
 } from "../../../../../proto/model/volume/backup-summary.ts";
 import { currentAmong } from "../../../../../proto/model/volume/current.ts";
-import { isReplica } from "../../../../../proto/model/volume/replica-health.ts";
+import { isVolumeReplica } from "../../../../../proto/model/volume/replica-health.ts";
 import {
   type ProtectionState,
   failoverText,
@@ -92,7 +92,7 @@ export function backedUpRows(backups: readonly ListedBackup[]): readonly VolumeR
 function copyRow(copy: ClusterVolume, record: VolumeCopy | undefined, current: readonly VolumeCopy[]): CopyRow {
   const { homeOf, hostname: node, nodeId, status } = copy;
   const isCurrent = record === undefined ? current.length === 0 : record.shared || current.includes(record);
-  const replicatedAtMs = record !== undefined && isReplica(record) ? (record.disk?.replicatedAtMs ?? 0) : 0;
+  const replicatedAtMs = record !== undefined && isVolumeReplica(record) ? (record.disk?.replicatedAtMs ?? 0) : 0;
   return { nodeId, node, status, homeOf, isCurrent, replicatedAtMs };
 }
 
