@@ -11,24 +11,56 @@ import { commandTree, loadProgram } from "../cli/cli-program.ts";
 const OTHER_PAGE = "other.md";
 /** Fewer shared options than this are described again, because following a link would take longer than reading them. */
 const MIN_SHARED_OPTIONS = 6;
+/** An option that this many commands on several pages have with the same text is described only in the index. */
+const MIN_COMMON_USES = 6;
 
-/** Returns the pages by file name. `regenerate` is the command that each page names for updating it. */
+/** Returns the pages by file name. `regenerate` is the command that the index names for updating it. */
 export async function cliReference(regenerate: string): Promise<ReadonlyMap<string, string>> {
   const program = await loadProgram();
-  const page = (title: string, blocks: readonly string[]): string =>
-    `${[`# ${title}`, `This page is generated. To update it, run \`${regenerate}\`.`, ...blocks].join("\n\n")}\n`;
+  const common = commonOptions(program);
   const groups = visibleCommands(program).filter(isGroup);
   const others = visibleCommands(program).filter((each) => !isGroup(each) && documentedAs(each) === each);
   const groupPages = groups.map((group): [string, string] => {
     const [, ...below] = commandTree(group);
-    return [pageOf(group), page(pathOf(group), [...details(group), ...sections(below)])];
+    return [
+      pageOf(group),
+      page(pathOf(group), [
+        escaped(group.description()),
+        ...subcommands(group),
+        ...examples(group),
+        ...sections(below, common),
+      ]),
+    ];
   });
+  const index = [
+    `To update these pages, run \`${regenerate}\`. The daemon's flags are in [tsswarmd](tsswarmd.md).`,
+    ...details(program),
+    "## Common options",
+    ...list([...common]),
+  ];
   return new Map([
-    ["README.md", page("CLI reference", [...details(program), "The daemon's flags are in [tsswarmd](tsswarmd.md)."])],
+    ["README.md", page("CLI reference", index)],
     ...groupPages,
-    [OTHER_PAGE, page("Other commands", sections(others))],
+    [OTHER_PAGE, page("Other commands", sections(others, common))],
     ["tsswarmd.md", page("tsswarmd", [...details(daemonCommand()), "See also [daemon flags](../daemon.md)."])],
   ]);
+}
+
+function page(title: string, blocks: readonly string[]): string {
+  return `${[`# ${title}`, "This page is generated.", ...blocks].join("\n\n")}\n`;
+}
+
+/** Returns the list items of the common options. A flag with two common meanings is left out, because commands only name it. */
+function commonOptions(program: Command): ReadonlySet<string> {
+  const uses = commandTree(program)
+    .filter((command) => documentedAs(command) === command)
+    .flatMap((command) => visibleOptions(command).map((option) => ({ option, page: pageOf(command) })));
+  const frequent = [...Map.groupBy(uses, ({ option }) => optionItem(option)).values()]
+    .filter((same) => same.length >= MIN_COMMON_USES && new Set(same.map((use) => use.page)).size > 1)
+    .flatMap((same) => same.map((use) => use.option));
+  const hasOneMeaning = (option: Option): boolean =>
+    frequent.every((other) => other.long !== option.long || other.description === option.description);
+  return new Set(frequent.filter(hasOneMeaning).map(optionItem).toSorted());
 }
 
 function isGroup(command: Command): boolean {
@@ -50,59 +82,97 @@ function pageOf(command: Command): string {
   return sub !== undefined || isGroup(command) ? `${top}.md` : OTHER_PAGE;
 }
 
-function sections(commands: readonly Command[]): readonly string[] {
-  return commands.flatMap((command, index) => [`## ${pathOf(command)}`, ...details(command, commands.slice(0, index))]);
+function sections(commands: readonly Command[], common: ReadonlySet<string>): readonly string[] {
+  return commands.flatMap((command, index) => [
+    `## ${pathOf(command)}`,
+    ...details(command, commands.slice(0, index), common),
+  ]);
 }
 
 /** `earlier` has the commands above this one on its page. */
-function details(command: Command, earlier: readonly Command[] = []): readonly string[] {
-  const aliases = aliasesOf(command).map((alias) => `\`${alias}\``);
+function details(
+  command: Command,
+  earlier: readonly Command[] = [],
+  common: ReadonlySet<string> = new Set(),
+): readonly string[] {
+  const aliases = aliasesOf(command).filter((alias) => alias !== pathOf(command));
   const args = command.registeredArguments.filter(({ description }) => description !== "");
-  const examples = exampleLines(command);
-  const shared = sharedOptions(command, earlier);
-  const own = visibleOptions(command).filter((option) => shared?.options.includes(option) !== true);
+  const inIndex = visibleOptions(command).filter((option) => common.has(optionItem(option)));
+  const rest = visibleOptions(command).filter((option) => !inIndex.includes(option));
+  const shared = sharedOptions(rest, earlier);
+  const own = rest.filter((option) => shared?.options.includes(option) !== true);
   return [
     escaped(command.description()),
-    `Usage: \`${usageOf(command)}\``,
-    ...(aliases.length === 0 ? [] : [`Aliases: ${aliases.join(", ")}`]),
+    `\`${usageOf(command)}\``,
+    ...(aliases.length === 0 ? [] : [`Aliases: ${aliases.map((alias) => `\`${alias}\``).join(", ")}`]),
     ...list([
       ...args.map((each) => item(`\`${each.name().toUpperCase()}\``, each.description)),
       ...own.map(optionItem),
     ]),
     ...(shared === undefined ? [] : [sharedLine(shared)]),
+    ...(inIndex.length === 0 ? [] : [`[Common options](README.md#common-options): ${flagList(inIndex)}`]),
     ...subcommands(command),
-    ...(examples.length === 0 ? [] : [["```sh", ...examples, "```"].join("\n")]),
+    ...examples(command),
   ];
+}
+
+function examples(command: Command): readonly string[] {
+  const lines = exampleLines(command);
+  return lines.length === 0 ? [] : [["```sh", ...lines, "```"].join("\n")];
 }
 
 interface SharedOptions {
   readonly source: Command;
   readonly options: readonly Option[];
+  /** The options that are the same except that only `source` has a default, as an update keeps the current value. */
+  readonly withoutDefault: readonly Option[];
 }
 
-/** Finds the first of the earlier commands that have the most options with the same flags and text. */
-function sharedOptions(command: Command, earlier: readonly Command[]): SharedOptions | undefined {
+/** Finds the first of the earlier commands that have the most of `candidates` with the same flags and text. */
+function sharedOptions(candidates: readonly Option[], earlier: readonly Command[]): SharedOptions | undefined {
   return earlier
     .map((source) => {
-      const items = new Set(visibleOptions(source).map(optionItem));
-      return { source, options: visibleOptions(command).filter((option) => items.has(optionItem(option))) };
+      const items = visibleOptions(source).map(optionItem);
+      const withoutDefault = candidates.filter((option) =>
+        items.some(
+          (each) => each.replace(/ \(default [^()]*\)$/, "") === optionItem(option) && each !== optionItem(option),
+        ),
+      );
+      const options = candidates.filter(
+        (option) => items.includes(optionItem(option)) || withoutDefault.includes(option),
+      );
+      return { source, options, withoutDefault };
     })
     .filter(({ options }) => options.length >= MIN_SHARED_OPTIONS)
     .toSorted((a, b) => b.options.length - a.options.length)[0];
 }
 
-function sharedLine({ source, options }: SharedOptions): string {
-  const flags = options.map((option) => `\`${option.long ?? option.flags}\``);
-  return `It shares these options with ${link(source)}: ${flags.join(", ")}.`;
+function sharedLine({ source, options, withoutDefault }: SharedOptions): string {
+  const same = options.filter((option) => !withoutDefault.includes(option));
+  return [
+    ...(same.length === 0 ? [] : [`It shares these options with ${link(source)}: ${flagList(same)}.`]),
+    ...(withoutDefault.length === 0
+      ? []
+      : [`These are as in ${link(source)}, but have no default: ${flagList(withoutDefault)}.`]),
+  ].join("\n\n");
 }
 
-/** The index describes each command. A group only links to its commands, because their sections follow. */
+function flagList(options: readonly Option[]): string {
+  return options.map((option) => `\`${option.long ?? option.flags}\``).join(", ");
+}
+
+/** The index describes each command, except shortcuts. A group only links to its commands, because their sections follow. */
 function subcommands(command: Command): readonly string[] {
-  return commandGroups(command).flatMap(([title, commands]) =>
-    command.parent === null
-      ? [`## ${title}`, ...list(commands.map((each) => item(link(each), each.description())))]
-      : [`${title}: ${commands.map(link).join(", ")}`],
-  );
+  return commandGroups(command).flatMap(([title, commands]) => {
+    if (command.parent !== null) return [`${title}: ${commands.map(link).join(", ")}`];
+    const shortcuts = commands.filter((each) => documentedAs(each) !== each);
+    const described = commands.filter((each) => !shortcuts.includes(each));
+    return [
+      `## ${title}`,
+      ...list(described.map((each) => item(link(each), each.description()))),
+      ...(shortcuts.length === 0 ? [] : [`Shortcuts: ${shortcuts.map(link).join(", ")}`]),
+    ];
+  });
 }
 
 function optionItem(option: Option): string {
