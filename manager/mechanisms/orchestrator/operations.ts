@@ -21,7 +21,7 @@ export const updates: OperationSource = {
     liveServices(view).flatMap((service) => {
       const { updateStatus: status } = service;
       if (status === undefined || !isUpdateOpen(status)) return [];
-      const waiting = noteOf(status.message, status.why).shown;
+      const waiting = `${isPaused(status) ? "a decision" : "its tasks"} (${noteOf(status.message, status.why).shown})`;
       return { ...describedUpdate(view, service), waiting, isPassive: isPaused(status) };
     }),
   ended: (view) =>
