@@ -38,7 +38,8 @@ export async function followOperations(
     const last = running.get(operation.id);
     if (operation.state !== State.RUNNING) {
       running.delete(operation.id);
-      return onEnd({ kind: "ended", operation });
+      onEnd({ kind: "ended", operation });
+      return;
     }
     running.set(operation.id, operation);
     if (last === undefined || operationLine(last) !== operationLine(operation))

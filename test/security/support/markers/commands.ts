@@ -12,7 +12,7 @@ export const READS: readonly string[] = lines(`
   service history --format json bank_web, service diff bank_web 1 2, service stats --no-stream, service logs bank_web,
   service rebalance --dry-run, why bank_web, why bank_crash, top --no-stream, diff --since 1h,
   diff --since 1h --format json, system events --since 1 --until now, system events --since 1 --until now --format json,
-  system df -v, audit, audit --format json, info, version, alert ls, capsule ls, route ls, route inspect bank.test,
+  system df -v, audit, audit --format json, info, version, alert ls, operation ls, capsule ls, route ls, route inspect bank.test,
   route ca, secret ls, secret inspect bank_key bank_users, config ls, config inspect page, network ls,
   network inspect -v bank_default, network doctor, node ls, node inspect m1 w1, node ps w1, node stats --no-stream,
   node drain --plan w1, user ls, user inspect other, swarm token ls, swarm webhook ls, swarm ca, volume ls,
