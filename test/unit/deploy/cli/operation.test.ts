@@ -43,7 +43,7 @@ test("operation ls prints a table, templates and JSON, and filters by kind, ID a
   assert.match(await ls("--format", "json"), /"Summary":"stack shop is being deployed by /);
   for (const filter of ["stack=shop", `id=${id.slice(0, 9)}`]) assert.equal(await ls("-q", "-f", filter), `${id}\n`);
   for (const filter of ["stack=sho", "volume=shop", "kind=move"]) assert.equal(await ls("-q", "-f", filter), "");
-  assert.match((await run(cluster, "operation", "ls", "-f", "kind=typo")).err, /must be one of deploy, /);
+  assert.match((await run(cluster, "operation", "ls", "-f", "kind=typo")).err, /must be one of .*\bdeploy, /);
 });
 
 test("operation ls truncates only the table, and not with --no-trunc", async () => {
