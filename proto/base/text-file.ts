@@ -25,7 +25,7 @@ export function decodeWithFlaws(bytes: Uint8Array): DecodedText {
   const isValidUtf8 = isUtf8(bytes);
   const flawOf = (line: string): string | undefined => {
     if (line.includes("\0"))
-      return "has a zero byte, as in a binary file or UTF-16 without a byte order mark: save the file as UTF-8";
+      return "has a NUL byte, as in a binary file or UTF-16 without a byte order mark: save the file as UTF-8";
     if (isValidUtf8 || !line.includes(REPLACEMENT)) return undefined;
     return "is not UTF-8: save the file as UTF-8, not in a code page such as Latin-1";
   };

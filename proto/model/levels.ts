@@ -31,6 +31,8 @@ export function firstReleaseOfLevel(level: number): string {
 
 /** The level of a version that a node reports. An unparsable version is level 1, and a newer one has our level. */
 export function levelOfVersion(version: string): number {
+  // Nearly every peer has our own version, and the CLI starts faster if it need not load the library for that.
+  if (version === VERSION) return LEVEL;
   // Coercion drops a suffix such as "-rc.1", because a release candidate has the level of its release.
   const release = /^v?\d+\.\d+\.\d/.test(version) ? loadSemverCoerce()(version) : null;
   return release === null ? 1 : Math.max(1, FIRST_RELEASES.findLastIndex((first) => release.compare(first) >= 0) + 1);

@@ -5,10 +5,9 @@ import type { PlanDrainRequest, PlanServiceResponse } from "../../../proto/gen/c
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { Impact_Outcome } from "../../../proto/gen/whatif.ts";
 import { nodeName } from "../../../proto/model/node.ts";
-import type { NormalizedNode, NormalizedTask } from "../../../proto/model/objects.ts";
+import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { DRAINED_NODES_MAX } from "../../../proto/model/service/move-plan.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
-import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { slotKey } from "../../persistence/store/slot-name.ts";
 import type { Store } from "../../persistence/store/store.ts";
@@ -24,12 +23,6 @@ import { checkNumber } from "../../mechanisms/validation/fields.ts";
 import { type SimulationDeps, simulateDrain } from "./dry-run.ts";
 
 const WARNINGS_MAX = 200;
-
-export interface DrainOutcome {
-  /** The desired tasks of the services that had tasks on the nodes. */
-  readonly tasks: readonly NormalizedTask[];
-  readonly moves: readonly NormalizedVolumeMove[];
-}
 
 export interface PlanDrainDeps extends NodeQueryDeps, SimulationDeps {
   readonly store: Store;

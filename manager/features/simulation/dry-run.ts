@@ -13,7 +13,6 @@ import { withStatus } from "../../../proto/model/task/times.ts";
 import { isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { drainMovesVolumes, isMoveActive } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
-import type { DrainOutcome } from "./drain.ts";
 import { finishVolumeJobs } from "./dry-run-jobs.ts";
 import { PassRunner } from "../../mechanisms/passes/pass-runner.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
@@ -292,4 +291,10 @@ function withoutDelays(config: UpdateConfig): UpdateConfig {
     progressDeadlineMs: 0,
     failureAction: UpdateConfig_FailureAction.CONTINUE,
   };
+}
+
+export interface DrainOutcome {
+  /** The desired tasks of the services that had tasks on the nodes. */
+  readonly tasks: readonly NormalizedTask[];
+  readonly moves: readonly NormalizedVolumeMove[];
 }

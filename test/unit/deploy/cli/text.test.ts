@@ -25,7 +25,7 @@ test("rejects undecodable bytes with the file and the line", () => {
   refused(Buffer.from(TEXT, "utf16le"), /line 1 .*UTF-16 without a byte order mark/);
   refused(Buffer.from("\uFEFFA=1\nB=\uD800", "utf16le"), /line 2 is not UTF-8/);
   refused(Buffer.from("\uFEFFA=1", "utf16le").subarray(0, -1), /line 1 is not UTF-8/);
-  refused(Buffer.from("A=1\nB=\0"), /line 2 has a zero byte/);
+  refused(Buffer.from("A=1\nB=\0"), /line 2 has a NUL byte/);
 });
 
 test("rejects an argument that is not UTF-8 instead of garbling it", () => {
