@@ -4,7 +4,8 @@ import type { TestContext } from "node:test";
 import { beginRecovery } from "../../../../manager/features/state-backup/recovery/begin.ts";
 import { planRecovery } from "../../../../manager/features/state-backup/recovery/plan.ts";
 import { theCluster } from "../../../../manager/persistence/store/lookups.ts";
-import { RunLeases } from "../../../../manager/features/one-off/leases.ts";
+import { keepAlive, removeAbandonedRuns } from "../../../../manager/features/one-off/keep-alive.ts";
+import { TermState } from "../../../../manager/mechanisms/registration/term-state.ts";
 import { current } from "../../../../manager/features/maintenance/run.ts";
 import type { MemberView } from "../../../../manager/persistence/replication/group-log.ts";
 import { draftStore } from "../../../../manager/lifecycle/membership/initial-state.ts";
@@ -286,7 +287,7 @@ export async function reboot(): Promise<Stalled> {
   return on(cluster, { pass, heal: () => cluster.staysOff.clear(), outcome });
 }
 
-/** The client of a `service run` does not renew its lease. The leader keeps its term, as if it had been suspended. */
+/** The client of a `service run` sends no keep-alive. The leader keeps its term, as if it had been suspended. */
 export async function oneOffRun(t: TestContext): Promise<Stalled> {
   const cluster = new VolumeCluster();
   cluster.createService("db", specOf("db", []));
@@ -295,18 +296,19 @@ export async function oneOffRun(t: TestContext): Promise<Stalled> {
   cluster.createService("run", { ...spec, task: { ...spec.task, oneOff } });
   const timers = new ManualClock();
   const clock = { ...systemClock, after: timers.after.bind(timers), sleep: timers.sleep.bind(timers) };
-  const leases = new RunLeases({
+  const deps = {
     clock: { ...clock, now: () => cluster.nowMs, monotonicMs: () => cluster.nowMs },
     store: cluster.store,
-    stallClock: { read: (now) => cluster.stallClock.read(now) },
-  });
-  void leases.run(t.signal);
+    termState: new TermState(),
+    stallClock: { read: (now: number) => cluster.stallClock.read(now) },
+  };
+  void removeAbandonedRuns(deps, t.signal);
   await timers.advance(0);
   let isRenewed = false;
   return {
     pass: (ms) => {
       cluster.nowMs += ms;
-      if (isRenewed) leases.renew("run");
+      if (isRenewed) keepAlive(deps, "run");
       return timers.advance(1_000);
     },
     loseLeader: (ms, next) => cluster.loseLeader(ms, next),
