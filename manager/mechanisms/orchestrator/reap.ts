@@ -1,6 +1,7 @@
 // Deletes removed tasks that have stopped, stopped tasks that never had a node, task history over its limits, and
 // removed services. `service rm` marks a service, which frees its name at once, and the replicated pass stops its
 // tasks. The service is deleted with its last task, so that users can see why a port is still in use.
+// The store can thus hold two services with one name, for up to a day if a node is down.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";

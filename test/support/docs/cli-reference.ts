@@ -41,7 +41,17 @@ export async function cliReference(regenerate: string): Promise<ReadonlyMap<stri
   return new Map([
     ["README.md", page("CLI reference", index)],
     ...groupPages,
-    [OTHER_PAGE, page("Other commands", sections(others, common))],
+    [
+      OTHER_PAGE,
+      page(
+        "Other commands",
+        sections(
+          others,
+          common,
+          groups.flatMap((group) => commandTree(group)),
+        ),
+      ),
+    ],
     ["tsswarmd.md", page("tsswarmd", [...details(daemonCommand()), "See also [daemon flags](../daemon.md)."])],
   ]);
 }
@@ -82,14 +92,19 @@ function pageOf(command: Command): string {
   return sub !== undefined || isGroup(command) ? `${top}.md` : OTHER_PAGE;
 }
 
-function sections(commands: readonly Command[], common: ReadonlySet<string>): readonly string[] {
+/** `elsewhere` has commands on other pages whose options these may refer to, as `up` does to `stack deploy`. */
+function sections(
+  commands: readonly Command[],
+  common: ReadonlySet<string>,
+  elsewhere: readonly Command[] = [],
+): readonly string[] {
   return commands.flatMap((command, index) => [
     `## ${pathOf(command)}`,
-    ...details(command, commands.slice(0, index), common),
+    ...details(command, [...commands.slice(0, index), ...elsewhere], common),
   ]);
 }
 
-/** `earlier` has the commands above this one on its page. */
+/** `earlier` has the commands whose options this one may refer to. */
 function details(
   command: Command,
   earlier: readonly Command[] = [],
@@ -150,10 +165,10 @@ function sharedOptions(candidates: readonly Option[], earlier: readonly Command[
 function sharedLine({ source, options, withoutDefault }: SharedOptions): string {
   const same = options.filter((option) => !withoutDefault.includes(option));
   return [
-    ...(same.length === 0 ? [] : [`It shares these options with ${link(source)}: ${flagList(same)}.`]),
+    ...(same.length === 0 ? [] : [`It shares these options with ${link(source, pathOf(source))}: ${flagList(same)}.`]),
     ...(withoutDefault.length === 0
       ? []
-      : [`These are as in ${link(source)}, but have no default: ${flagList(withoutDefault)}.`]),
+      : [`These are as in ${link(source, pathOf(source))}, but have no default: ${flagList(withoutDefault)}.`]),
   ].join("\n\n");
 }
 
@@ -164,13 +179,13 @@ function flagList(options: readonly Option[]): string {
 /** The index describes each command, except shortcuts. A group only links to its commands, because their sections follow. */
 function subcommands(command: Command): readonly string[] {
   return commandGroups(command).flatMap(([title, commands]) => {
-    if (command.parent !== null) return [`${title}: ${commands.map(link).join(", ")}`];
+    if (command.parent !== null) return [`${title}: ${commands.map((each) => link(each)).join(", ")}`];
     const shortcuts = commands.filter((each) => documentedAs(each) !== each);
     const described = commands.filter((each) => !shortcuts.includes(each));
     return [
       `## ${title}`,
       ...list(described.map((each) => item(link(each), each.description()))),
-      ...(shortcuts.length === 0 ? [] : [`Shortcuts: ${shortcuts.map(link).join(", ")}`]),
+      ...(shortcuts.length === 0 ? [] : [`Shortcuts: ${shortcuts.map((each) => link(each)).join(", ")}`]),
     ];
   });
 }
@@ -182,9 +197,9 @@ function optionItem(option: Option): string {
   return item(`\`${flagText(option).trim().replace(/ +/g, " ")}\``, option.description + values + defaultText(option));
 }
 
-function link(command: Command): string {
+function link(command: Command, text = command.name()): string {
   const target = documentedAs(command);
-  return `[${command.name()}](${pageOf(target)}#${pathOf(target).replaceAll(" ", "-")})`;
+  return `[${text}](${pageOf(target)}#${pathOf(target).replaceAll(" ", "-")})`;
 }
 
 function item(name: string, description: string): string {
