@@ -58,6 +58,11 @@ export function explain(blocker: Blocker): string {
   return `${describe(blocker)}: ${blocker.advice ?? wait}`;
 }
 
+/** For the status of an operation that waits. */
+export function describeWait({ advice, summary }: Running): string {
+  return advice === undefined ? summary : `${summary}: ${advice}`;
+}
+
 export function describe({ lastError = "", summary }: Running): string {
   return lastError === "" ? summary : `${summary} (the last attempt failed: ${lastError})`;
 }

@@ -84,7 +84,7 @@ export const CONFLICTS: Readonly<Record<OperationKind, Readonly<Record<Operation
   },
   growth: {
     ...rejectedIfSharedAndActive(...COPYING),
-    ...rejectedIfShared(...SWITCHING),
+    ...waitsIfShared(...SWITCHING),
     ...runs(...SERVICES, "growth", ...BACKUPS, ...RESTORED_STATE, ...MEMBERSHIP, ...RESTARTS, "migration"),
   },
   // The target of an earlier failover may have failed too, so a user can always choose another copy.
@@ -130,12 +130,12 @@ export const CONFLICTS: Readonly<Record<OperationKind, Readonly<Record<Operation
   // Promoting and demoting is how a user repairs a quorum.
   "role-change": ALWAYS_RUNS,
   // A manager that restarts only seems dead. Until a rotation ends, whoever has the old root's key can pose as any
-  // worker. A replacement is itself a role change, and adopts a promotion that a user has begun.
+  // worker.
   replacement: {
     ...waitsIfActive(...RESTARTS),
-    ...waits("cluster-restore", "ca-rotation"),
+    ...waits("cluster-restore", ...MEMBERSHIP),
     ...runs(...SERVICES, ...COPYING, ...SWITCHING, "growth", ...BACKUPS),
-    ...runs("recovery", "role-change", "replacement", "migration"),
+    ...runs("recovery", "migration"),
   },
 
   // An upgrade restarts only daemons, which repeat their backups and activations. Its rollback does not ask.

@@ -19,6 +19,7 @@ import { dockerMigrations } from "./docker-migrations.ts";
 
 interface Deps extends LeaderWhatIfDeps {
   readonly leaderId: string;
+  readonly operations: Operations;
 }
 
 interface WorkerDeps extends Deps, DoctorDeps, Pick<MaintenanceLoopDeps, "log" | "sessionIdOf" | "stallClock"> {
@@ -46,7 +47,7 @@ export function workers(deps: WorkerDeps): readonly Worker[] {
 
 export function handlers(deps: Deps): FeatureHandlers {
   return {
-    ...maintenanceHandlers(deps.store, deps.random, deps.leaderId),
+    ...maintenanceHandlers(deps),
     startReboot: (request, { signal }) => startReboot(rebootDepsOf(deps), request, signal),
   };
 }

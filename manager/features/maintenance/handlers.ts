@@ -15,15 +15,25 @@ import { setMaintenance } from "./run.ts";
 import { finishUpgrade, leftOutWarnings } from "./upgrade/finish.ts";
 import { requestRollback } from "./upgrade/rollback.ts";
 import { startUpgrade } from "./upgrade/start.ts";
+import type { Operations } from "../../operations/blockers.ts";
 import type { ClusterControl } from "../../mechanisms/calls/cluster-control.ts";
 
-export function maintenanceHandlers(
-  store: Store,
-  random: Random,
-  leaderId: string,
-): Pick<ClusterControl, "startUpgrade" | "endMaintenance" | "getMaintenance"> {
+export interface MaintenanceDeps {
+  readonly store: Store;
+  readonly random: Random;
+  readonly leaderId: string;
+  readonly operations: Operations;
+}
+
+export function maintenanceHandlers({
+  leaderId,
+  operations,
+  random,
+  store,
+}: MaintenanceDeps): Pick<ClusterControl, "startUpgrade" | "endMaintenance" | "getMaintenance"> {
   return {
-    startUpgrade: (request) => store.update((tx) => startUpgrade(tx, request, { id: newId(random), leaderId })),
+    startUpgrade: (request) =>
+      store.update((tx) => startUpgrade(tx, request, { id: newId(random), leaderId, operations })),
     endMaintenance: (request) => store.update((tx) => end(tx, request)),
     getMaintenance: () => Promise.resolve(statusOf(store.view())),
   };

@@ -25,6 +25,7 @@ import { checkTestCommand, checkTestSchedule } from "../../mechanisms/validation
 import { chooseBackup, requireChosen } from "./choose.ts";
 import { findDestination } from "../../mechanisms/volumes/backups/find-destination.ts";
 import type { BackupDeps } from "./types.ts";
+import { checkVolumeStart } from "../../mechanisms/volumes/operations/sources.ts";
 
 const RECORDS_MAX = 5_000;
 const RUNNING_PER_NODE_MAX = 2;
@@ -45,10 +46,7 @@ export async function startRestoreTest(
     const stack = backupAccess?.requireVolume(tx, volume) ?? "";
     const key = { volume, destinationName: backup.destination };
     const test = recordOf(deps, tx, key);
-    if (test.running !== undefined)
-      throw preconditionError(
-        `volume ${volume} is already being tested: wait, or run "tsswarm volume restore ${volume} --test --cancel"`,
-      );
+    checkVolumeStart(tx, { kind: "restore-test", volume });
     const isLatest = backup.id === backupStateOf(tx, key)?.snapshotId;
     const isAsScheduled = isLatest && equalValues(spec.command, test.schedule?.command);
     const node = nodeRef === "" ? undefined : findNode(tx, nodeRef);

@@ -29,10 +29,12 @@ import { checkNewPools } from "../../mechanisms/validation/pools.ts";
 import { checkVersion } from "../../mechanisms/calls/versions.ts";
 import { validateClusterSpec } from "../../mechanisms/validation/node.ts";
 import { theCluster } from "../../persistence/store/lookups.ts";
+import { type Operations, checkStart } from "../../operations/blockers.ts";
 
 export interface ClusterDeps extends TunnelDeps {
   readonly store: Store;
   readonly random: Random;
+  readonly operations: Operations;
   /** Returns the root CA with new join tokens for these roles. */
   readonly rotateTokens: (rootCa: RootCa, roles: readonly ("worker" | "manager")[]) => RootCa;
   /** See manager/mechanisms/ca/rotation.ts. Absent if this manager cannot rotate the root. */
@@ -81,6 +83,9 @@ export async function updateCluster(
         tx.joinTokens.update(revoked(token, "a rotation"));
     if (startRotation === undefined) return;
     startRotation(tx, theCluster(tx));
+    // A request can also join a rotation, or only set the counter.
+    if (cluster.rootCa.rotation === undefined && theCluster(tx).rootCa.rotation !== undefined)
+      checkStart(deps.operations, tx, { kind: "ca-rotation" });
   });
   return redactFor(context, "cluster", theCluster(store.view()));
 }

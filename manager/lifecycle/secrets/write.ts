@@ -25,15 +25,21 @@ import { addFile, addVersion, dropFile, findFile, hasSameContent } from "../../m
 import { servicesReferencing, versionsIn } from "../../mechanisms/secret-store/usage.ts";
 import { checkFileLabels, fileKindName, validateFile } from "../../mechanisms/validation/secrets.ts";
 import { checkVariableContent } from "../../mechanisms/validation/secret-variables.ts";
+import { type Operations, checkStart } from "../../operations/blockers.ts";
+import { isMigrationRecord } from "../../../proto/model/migration-record.ts";
 
 export async function createFile(
-  { random, store }: ServiceDeps,
+  { operations, random, store }: ServiceDeps & { readonly operations: Operations },
   { kind, spec = FileSpec.create(), data }: CreateFileRequest,
 ): Promise<StoredFile> {
   const noun = fileKindName(kind);
   validateFile(noun, { spec, data });
   const id = newId(random);
-  await store.update((tx) => addFile(tx, noun, { id, spec, data }));
+  await store.update((tx) => {
+    // A migration from Docker begins by storing its record.
+    if (noun === "config" && isMigrationRecord(spec.labels)) checkStart(operations, tx, { kind: "migration" });
+    addFile(tx, noun, { id, spec, data });
+  });
   return findFile(store.view(), noun, id);
 }
 

@@ -26,6 +26,7 @@ import { VolumeNames } from "../../mechanisms/volumes/names.ts";
 import { affectsPlacement, homedMounts } from "../../mechanisms/volumes/uses.ts";
 import { earlierVolumeMounts } from "./mounts.ts";
 import type { ServiceStates } from "./service-states.ts";
+import { checkVolumeStart } from "../../mechanisms/volumes/operations/sources.ts";
 
 const ANOTHER = "mount a volume with another name and copy the data";
 
@@ -38,6 +39,7 @@ export function checkVolumeOptions(view: ReadTx, spec: NormalizedServiceSpec, be
     if (!hasLocalOptions(mount) || earlier.some((each) => equalValues(each.volumeOptions, mount.volumeOptions)))
       continue;
     for (const use of convertibleUsesOf(view, service).filter((each) => each.mount === mount && isPlain(each.copy))) {
+      checkVolumeStart(view, { kind: "conversion", volume: use.copy.name });
       const why = whyNotConvertible(view, use);
       if (why !== undefined) throw preconditionError(`${where(use.copy)} cannot be converted to a size: ${why}`);
     }

@@ -17,7 +17,6 @@ import { HOST_PATH_HOMES } from "../../../proto/model/features.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 import { copyOn, isHome, putCopies, withoutHome } from "../../mechanisms/volumes/copies.ts";
 import { whyBlocked } from "../../mechanisms/volumes/epochs/blocked.ts";
-import { checkNoOperation } from "../../mechanisms/volumes/epochs/busy.ts";
 import { removedExportsOf } from "../../mechanisms/volumes/host-paths/exports.ts";
 import { forgetMount, servicesUsing, unmountedAt } from "../../mechanisms/volumes/host-paths/path-mounts.ts";
 import { nodesOf } from "../../mechanisms/volumes/obstacle.ts";
@@ -28,6 +27,7 @@ import { hasStarted, usesOf } from "../../mechanisms/volumes/uses.ts";
 import { findNode, isNodeNamed } from "../nodes/nodes.ts";
 import { resolve } from "../../mechanisms/calls/resolve.ts";
 import { stopAdvice } from "./stop-advice.ts";
+import { checkVolumeStart } from "../../mechanisms/volumes/operations/sources.ts";
 
 export function forgetVolume(tx: WriteTx, request: ForgetVolumeRequest): VolumeHomeResponse {
   const { dryRun, nodeRef } = request;
@@ -46,7 +46,7 @@ export function forgetVolume(tx: WriteTx, request: ForgetVolumeRequest): VolumeH
     return { nodeId: bare.id, hostname: nodeName(bare), services: servicesUsing(tx, name), warnings: [] };
   }
   const found = findHome(tx, name, nodeRef);
-  checkNoOperation(tx, name, ["activation"]);
+  checkVolumeStart(tx, { kind: "activation", volume: name });
   const home = awaitsActivation(found) ? { ...found, activation: undefined } : found;
   const replicas = promotable(tx, found);
   const { homeOf: services, hostname, nodeId } = home;

@@ -21,7 +21,6 @@ import { isOneOff } from "../../../proto/model/service/one-off.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 import { copyOn, hostOf, isHome } from "../../mechanisms/volumes/copies.ts";
-import { checkNoOperation } from "../../mechanisms/volumes/epochs/busy.ts";
 import { type MoveGroup, groupsOn } from "../../mechanisms/volumes/moves/group.ts";
 import { failMove, isReversible } from "../../mechanisms/volumes/moves/outcome.ts";
 import { arrivalOf } from "../../mechanisms/volumes/moves/readiness.ts";
@@ -33,6 +32,7 @@ import { adviceFor, explainLost } from "../../mechanisms/volumes/remedies/remedi
 import { findNode } from "../nodes/nodes.ts";
 import type { NodeQueryDeps } from "../../mechanisms/calls/query-nodes.ts";
 import { plannedVolumes } from "./plan-moves.ts";
+import { checkVolumeStart } from "../../mechanisms/volumes/operations/sources.ts";
 
 type Request = Omit<MoveVolumeRequest, "dryRun">;
 
@@ -86,7 +86,7 @@ function arrivedOn(tx: ReadTx, request: Request): NormalizedNode | undefined {
   const [from, to] = [copyOn(tx, sourceOf(tx, request), name), copyOn(tx, target, name)];
   const lineage = from.retirement?.lineage ?? lineageOf(from);
   if (from.id !== to.id && !(from.stale && !to.stale && lineage !== "" && lineage === lineageOf(to))) return undefined;
-  checkNoOperation(tx, name, ["activation"]);
+  checkVolumeStart(tx, { kind: "activation", volume: name });
   const reason = whyNotCurrent(tx, to, { host: nodeName(target), maySeal: false });
   if (reason !== undefined) throw preconditionError(reason);
   return target;
@@ -127,14 +127,7 @@ function checked(tx: ReadTx, request: Request): { readonly group: MoveGroup; rea
   const target = findNode(tx, nodeRef);
   const source = sourceOf(tx, request);
   const group = groupsOn(tx, source)([name]);
-  for (const each of group.volumes) {
-    checkNoOperation(tx, each);
-    const [starting] = movesOf(tx, { name: each, fromRef: "" });
-    if (starting !== undefined)
-      throw preconditionError(
-        `volume ${each} is being moved to ${starting.targetHostname}: try again when that has finished`,
-      );
-  }
+  for (const volume of group.volumes) checkVolumeStart(tx, { kind: "move", volume });
   const reason =
     explainLost(tx, copyOn(tx, source, name)) ??
     whyStuck(tx, group) ??

@@ -18,9 +18,10 @@ import type { Store } from "../../persistence/store/store.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 import { isLost } from "../../mechanisms/volumes/backups/restores.ts";
 import { hostOf } from "../../mechanisms/volumes/copies.ts";
-import { checkNoOperation } from "../../mechanisms/volumes/epochs/busy.ts";
 import { REMOVAL_MS, createJob, hasFailed, removeJobsOf } from "../../mechanisms/volumes/jobs.ts";
 import { type VolumeSelection, stackCopies, usersIn } from "../stacks/volumes.ts";
+import { copyChangeOf } from "../../mechanisms/volumes/operations/sources.ts";
+import { blockedError } from "../../operations/blockers.ts";
 
 /** A removed task's container, or a transfer to a replica, holds the volume for a short time. */
 const FAILURES_MAX = 10;
@@ -110,7 +111,8 @@ function checkRemovable(
       `remove ${name}: volume is in use by service ${shortList(users, 5)}: remove the service or its mount first`,
       because("volume-in-use"),
     );
-  checkNoOperation(view, name);
+  const change = copyChangeOf(view, name);
+  if (change !== undefined) throw blockedError(change);
   if (restoreHoldOf(view) !== undefined)
     throw preconditionError(`remove ${name}: the cluster's state was restored: try again when an admin has applied it`);
   for (const copy of copies) {

@@ -14,13 +14,13 @@ import { claimantsOf } from "../../mechanisms/volumes/admission.ts";
 import { copyOn, putCopies, withHome } from "../../mechanisms/volumes/copies.ts";
 import { activateCopy } from "../../mechanisms/volumes/epochs/activate.ts";
 import { relativesOf, whyBlocked } from "../../mechanisms/volumes/epochs/blocked.ts";
-import { checkNoOperation } from "../../mechanisms/volumes/epochs/busy.ts";
 import { conflictsOf } from "../../mechanisms/volumes/epochs/conflicts.ts";
 import { nodeArgument } from "../../mechanisms/volumes/remedies/options.ts";
 import { adviceFor } from "../../mechanisms/volumes/remedies/remedies.ts";
 import { servicesOn } from "../../mechanisms/volumes/replicas/desired.ts";
 import { findNode } from "../nodes/nodes.ts";
 import { findService } from "../services/services.ts";
+import { checkVolumeStart } from "../../mechanisms/volumes/operations/sources.ts";
 
 export function useVolume(tx: WriteTx, { name, nodeRef, serviceRef }: UseVolumeRequest): VolumeHomeResponse {
   checkVolumeName(name);
@@ -28,7 +28,7 @@ export function useVolume(tx: WriteTx, { name, nodeRef, serviceRef }: UseVolumeR
   const hostname = nodeName(node);
   const copy = usableCopy(tx, node, name);
   const services = chosenServices(tx, node, { name, serviceRef });
-  checkNoOperation(tx, name, ["activation"]);
+  checkVolumeStart(tx, { kind: "activation", volume: name });
   const isOutdated = !awaitsActivation(copy) && whyBlocked(tx, copy) !== undefined;
   const replaced = replacedHomes(tx, copy, services);
   if (isOutdated || replaced.some(({ activation, disk }) => (activation ?? disk)?.lineage))

@@ -12,8 +12,8 @@ import { isNamedAnonymous } from "../../../proto/model/volume/anonymous.ts";
 import { withMounts } from "../../../proto/model/image/mounted-images.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";
 import { copyOn, putCopies } from "./copies.ts";
-import { operationOn } from "./epochs/busy.ts";
 import { VolumeNames, currentAndPreviousMounts } from "./names.ts";
+import { copyChangeOf } from "./operations/sources.ts";
 
 /**
  * A volume's creation time comes from its node's clock, which may be this far behind. A volume that seems older than
@@ -49,7 +49,7 @@ export function discardFirstData(tx: WriteTx, service: NormalizedService, sinceM
   for (const [name, copies] of Map.groupBy([...candidates, ...unrecorded.values()], (copy) => copy.name)) {
     const isOnlyOwn = ({ nodeId }: NormalizedVolumeCopy): boolean =>
       own.on({ id: nodeId })(name).length > 0 && others.on(tx.nodes.get(nodeId) ?? { id: nodeId })(name).length === 0;
-    if (operationOn(tx, name) !== undefined || !copies.every((copy) => isNew(copy) && isOnlyOwn(copy))) continue;
+    if (copyChangeOf(tx, name) !== undefined || !copies.every((copy) => isNew(copy) && isOnlyOwn(copy))) continue;
     count += copies.length;
     if (count > COPIES_MAX) return;
     putCopies(

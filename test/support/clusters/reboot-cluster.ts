@@ -16,6 +16,7 @@ import { TaskState, isServing } from "../../../proto/model/task/state.ts";
 import { stepState } from "../../../deploy/client/describe/maintenance.ts";
 import { EpochCluster } from "./epoch-cluster.ts";
 import { whatIfDeps } from "./whatif.ts";
+import { CATALOG } from "../../../manager/features/catalog.ts";
 
 const { signal } = new AbortController();
 
@@ -134,6 +135,7 @@ export class RebootCluster extends EpochCluster {
       random: this.#random,
       leaderId: this.managers[0] ?? "",
       whatIf,
+      operations: CATALOG.operations,
       workloadsOf: () => {
         this.afterPrediction();
         return Promise.resolve(Workloads.create(this.workloads));

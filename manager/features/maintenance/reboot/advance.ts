@@ -24,6 +24,7 @@ import { isAway, servicesToRecover, whyBusy, whyNotRecovered, whyUnable } from "
 import { type Prediction, effectsOf } from "./effects.ts";
 import { type RebootDeps, openWindow } from "./start.ts";
 import { type Switch, replicaNodeIds, switchesOn } from "../../../mechanisms/volumes/moves/switches.ts";
+import type { Operations } from "../../../operations/blockers.ts";
 
 const RETURN_MINUTES = 15;
 /** A node is skipped after waiting this long for other work, for its switches, or for downtime to become avoidable. */
@@ -35,6 +36,7 @@ const DOWNTIME_MS = 60_000;
 type Next = readonly [state: Step, message?: string | undefined];
 
 export interface RebootRun extends Run, Pick<RebootDeps, "leaderId" | "random"> {
+  readonly operations: Operations;
   /** Returns undefined until there is a prediction for the current state. */
   readonly predictionOf: (node: NormalizedNode) => Prediction | undefined;
 }
@@ -92,7 +94,9 @@ function prepare(run: RebootRun, step: MaintenanceStep, node: NormalizedNode): N
   if (unable !== undefined) return [Step.SKIPPED, unable];
   if (scheduled && node.host?.rebootRequired === false) return [Step.DONE, "it no longer needs it"];
   const busy =
-    moves.flatMap((move) => whyNotSwitched(tx, move) ?? [])[0] ?? whyBusy(tx, node) ?? restartBlocker(run, node.id);
+    moves.flatMap((move) => whyNotSwitched(tx, move) ?? [])[0] ??
+    whyBusy(run.operations, tx, node) ??
+    restartBlocker(run, node.id);
   if (busy !== undefined) return wait(busy);
   const prediction = run.predictionOf(node);
   if (prediction === undefined) return wait(step.message || "checking whether it can be spared");

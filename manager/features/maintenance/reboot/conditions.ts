@@ -9,10 +9,10 @@ import { isJob } from "../../../../proto/model/service/mode.ts";
 import { isServing } from "../../../../proto/model/task/state.ts";
 import { isFinished } from "../../../../proto/model/volume/jobs.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
-import { isRunning } from "../../../mechanisms/volumes/backups/runs.ts";
 import { mayRun } from "../../../mechanisms/volumes/writers.ts";
-import { busyReasons } from "../busy.ts";
 import { isLease } from "../../../mechanisms/volumes/failover/leases.ts";
+import { type Operations, blockersOf, describeWait } from "../../../operations/blockers.ts";
+import { subject } from "../../../operations/source.ts";
 
 /** A task that follows quick failures counts as crashing until it has run this long. */
 const STABLE_MS = 60_000;
@@ -31,21 +31,23 @@ export function isAway({ description, status }: NormalizedNode): boolean {
 }
 
 /** Names work that the reboot would interrupt, or a change that makes a prediction unreliable. */
-export function whyBusy(tx: ReadTx, { id, managerStatus }: NormalizedNode): string | undefined {
+export function whyBusy(operations: Operations, tx: ReadTx, rebooted: NormalizedNode): string | undefined {
+  const { id } = rebooted;
   const unsettled = tx.nodes
     .all()
     .find((node) => isAway(node) && !isDown(node) && tx.tasks.byNode(node.id).some(mayRun));
   if (unsettled !== undefined) return `node ${nodeName(unsettled)} is not ready`;
   const job = tx.tasks.byNode(id).find((task) => task.jobIteration > 0 && mayRun(task));
   if (job !== undefined) return `job ${job.serviceName} is running`;
-  const isHere = (volume: string): boolean =>
-    volume === "" ? managerStatus !== undefined : tx.volumes.byName(volume).some(({ nodeId }) => nodeId === id);
-  if (tx.backupStates.all().some((state) => isRunning(state) && isHere(state.volume))) return "a backup is running";
+  const start = { kind: "reboot", subject: subject("node", nodeName(rebooted)), overrides: ["reboot"] } as const;
+  const [blocker] = blockersOf(operations, tx, start);
+  if (blocker !== undefined) return describeWait(blocker);
+  // Short jobs, such as the removal of a copy, belong to no long operation.
   const work = tx.volumeJobs
     .all()
     .filter((each) => each.work?.$case !== "replicate" && !isLease(each))
     .find((each) => [each.nodeId, each.peerNodeId].includes(id) && !isFinished(each));
-  return busyReasons(tx)[0] ?? (work && `an operation on volume ${work.volume} is in progress`);
+  return work && `an operation on volume ${work.volume} is in progress`;
 }
 
 /** The services that run on the node. Tasks that already crash do not count, so that they cannot stop the reboot. */

@@ -14,7 +14,7 @@ import {
 } from "../../../../proto/gen/maintenance.ts";
 import { newId } from "../../../../proto/model/ids.ts";
 import { rebootWindowAt } from "../../../../proto/model/maintenance/reboot-window.ts";
-import { isMaintenanceActive, maintenanceOf, revertibleUpgrade } from "../../../../proto/model/maintenance/state.ts";
+import { maintenanceOf } from "../../../../proto/model/maintenance/state.ts";
 import { nodeName, nodeNameOf } from "../../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../../proto/model/objects.ts";
 import { isRehearsal } from "../../../../proto/model/recovery.ts";
@@ -22,11 +22,11 @@ import { findNode } from "../../../lifecycle/nodes/nodes.ts";
 import type { Store } from "../../../persistence/store/store.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { rebootingNodeId } from "../../../mechanisms/volumes/reboot-hold.ts";
-import { checkNoMaintenance } from "../busy.ts";
 import { setMaintenance } from "../run.ts";
 import { isAway, whyUnable } from "./conditions.ts";
 import { type PredictionDeps, effectsOf, predictReboot } from "./effects.ts";
 import { switchesOn } from "../../../mechanisms/volumes/moves/switches.ts";
+import { type Operations, blockersOf, checkStart } from "../../../operations/blockers.ts";
 
 const MONITOR_MS = 60_000;
 const MONITOR_MAX_MS = 3_600_000;
@@ -36,6 +36,7 @@ export interface RebootDeps extends PredictionDeps {
   readonly store: Store;
   readonly random: Random;
   readonly leaderId: string;
+  readonly operations: Operations;
 }
 
 export async function startReboot(
@@ -47,7 +48,7 @@ export async function startReboot(
   const monitorMs = request.monitorMs || MONITOR_MS;
   if (monitorMs < 0 || monitorMs > MONITOR_MAX_MS) throw invalid("invalid --monitor: it must be at most 1h");
   const nodes = selected(store.view(), request);
-  checkIdle(store.view());
+  checkIdle(store.view(), deps);
   const steps = stepsFor(store.view(), nodes, deps);
   const effects: RebootEffect[] = [];
   for (const node of nodes.filter((each) => whyUnable(each) === undefined)) {
@@ -65,7 +66,7 @@ export async function startReboot(
   const downtimeKeys = [...new Set(downtime.map(({ downtimeKey }) => downtimeKey))];
   return store.update((tx) => {
     signal.throwIfAborted();
-    checkIdle(tx);
+    checkIdle(tx, deps);
     return { maintenance: begin(tx, deps, { steps, reboot: { downtimeKeys, monitorMs } }), effects };
   });
 }
@@ -83,10 +84,12 @@ export function openWindow(tx: WriteTx): { readonly opensAtMs: number } | undefi
 export function startScheduled(tx: WriteTx, deps: RebootDeps): void {
   const last = maintenanceOf(tx);
   const nodes = tx.nodes.all().filter(({ host }) => host?.rebootRequired === true);
-  if (nodes.length === 0 || isMaintenanceActive(last) || revertibleUpgrade(tx) !== undefined || isRehearsal(tx)) return;
+  if (nodes.length === 0 || isRehearsal(tx)) return;
   if (last?.state === State.STOPPED && last.steps.some(({ state }) => state === Step.FAILED)) return;
   const window = openWindow(tx);
   if (window === undefined || (last?.sinceMs ?? 0) >= window.opensAtMs) return;
+  // A reboot that only has to wait does begin, so that its steps say what they wait for.
+  if (blockersOf(deps.operations, tx, { kind: "reboot" }).some(({ verdict }) => verdict === "rejected")) return;
   begin(tx, deps, { steps: stepsFor(tx, nodes, deps), reboot: { scheduled: true, monitorMs: MONITOR_MS } });
 }
 
@@ -100,8 +103,8 @@ function begin(
   return maintenance;
 }
 
-function checkIdle(tx: ReadTx): void {
-  checkNoMaintenance(tx);
+function checkIdle(tx: ReadTx, { operations }: RebootDeps): void {
+  checkStart(operations, tx, { kind: "reboot" });
   const awaited = tx.nodes.get(rebootingNodeId(tx));
   if (awaited !== undefined && isAway(awaited))
     throw preconditionError(`node ${nodeName(awaited)} has not returned from its reboot: bring it back, or remove it`);

@@ -18,9 +18,9 @@ import type { NormalizedNode } from "../../../../proto/model/objects.ts";
 import { theCluster } from "../../../persistence/store/lookups.ts";
 import { compareText } from "../../../../proto/base/text.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
-import { busyReasons, checkNoMaintenance } from "../busy.ts";
 import { setMaintenance } from "../run.ts";
 import { packageName, firstOrder, runsVersion } from "./orders.ts";
+import { type Operations, blockedError, blockersOf, explain } from "../../../operations/blockers.ts";
 
 /** Each node's step is stored in the cluster's object, so their number is limited. */
 export const NODES_MAX = 500;
@@ -32,21 +32,27 @@ const VERSION = /^\d{1,9}\.\d{1,9}\.\d{1,9}[\w.+~-]{0,64}$/;
 export function startUpgrade(
   tx: WriteTx,
   request: StartUpgradeRequest,
-  { id, leaderId }: { readonly id: string; readonly leaderId: string },
+  { id, leaderId, operations }: { readonly id: string; readonly leaderId: string; readonly operations: Operations },
 ): MaintenanceResponse {
   checkPackages(request);
   const { packages, plan, version } = request;
   const nodes = tx.nodes.all().toSorted((a, b) => compareText(nodeName(a), nodeName(b)));
   const heldLevel = Math.min(...nodes.map(({ description }) => levelOfVersion(description.engineVersion)));
   const upgrade = { version, packages, heldLevel, times: checkedTimes(request.times) };
-  checkNoMaintenance(tx);
+  const blockers = blockersOf(operations, tx, { kind: "upgrade" });
+  const [first] = blockers;
+  // The nodes' problems would be effects of that upgrade or reboot.
+  const restart = blockers.find(({ kind }) => kind === "upgrade" || kind === "reboot");
+  if (restart !== undefined) throw blockedError(restart);
   const reasons = [
+    ...blockers.map(explain),
     ...(nodes.length > NODES_MAX ? [`the cluster has more than ${NODES_MAX} nodes: upgrade them by hand`] : []),
     ...nodes.flatMap((node) => nodeRejection(node, upgrade) ?? []),
-    ...busyReasons(tx).map((reason) => `${reason}: wait until that ends`),
   ];
-  if (reasons.length > 0)
-    throw preconditionError([`cannot upgrade to ${version}:`, ...reasons.slice(0, REASONS_MAX)].join("\n  "));
+  if (reasons.length > 0) {
+    const message = [`cannot upgrade to ${version}:`, ...reasons.slice(0, REASONS_MAX)].join("\n  ");
+    throw first === undefined ? preconditionError(message) : blockedError(first, message);
+  }
   const outdated = nodes.filter((node) => !runsVersion(node, version));
   if (outdated.length === 0) throw preconditionError(`every node already runs ${version}`);
   const managers = outdated.filter(isManager).sort((a, b) => Number(a.id === leaderId) - Number(b.id === leaderId));

@@ -13,12 +13,12 @@ import { isAwaited, recoveryOf } from "../../../../proto/model/recovery.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { replicasOf } from "../../../../proto/model/service/mode.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
-import { checkNoOperation } from "../../../mechanisms/volumes/epochs/busy.ts";
 import { awaitedRecovery } from "../../../mechanisms/volumes/recovery/gate.ts";
 import { setRecovery } from "../../../mechanisms/volumes/recovery/pass.ts";
 import { withSkipped } from "../../../mechanisms/volumes/recovery/skip.ts";
 import { becomes, lostHomesOf } from "../../../mechanisms/volumes/recovery/step.ts";
 import { forgetVolume } from "../../../lifecycle/volumes/forget.ts";
+import { checkVolumeStart } from "../../../mechanisms/volumes/operations/sources.ts";
 
 const LISTED_MAX = 1_000;
 
@@ -44,7 +44,7 @@ export function resumeRecovery(tx: WriteTx, { skip }: ResumeRecoveryRequest): Re
 
 /** Throws FailedPrecondition while the volume is being restored. */
 export function forgetHomes(tx: WriteTx, volume: RecoveredVolume): void {
-  checkNoOperation(tx, volume.name, ["activation"]);
+  checkVolumeStart(tx, { kind: "activation", volume: volume.name });
   for (const { name, nodeId } of lostHomesOf(tx, volume)) forgetVolume(tx, { name, nodeRef: nodeId, dryRun: false });
 }
 

@@ -18,9 +18,11 @@ import type { GroupLog } from "../../../persistence/replication/group-log.ts";
 import { advanceReplacement } from "./advance.ts";
 import { startReplacement } from "./start.ts";
 import type { Step } from "./step.ts";
+import type { Operations } from "../../../operations/blockers.ts";
 
 export interface ManagerReplacerOptions {
   readonly store: Store;
+  readonly operations: Operations;
   readonly log: Pick<GroupLog, "members" | "readBarrier" | "removeMember">;
   readonly clock: Clock;
   readonly stallClock: StallSource;
@@ -87,12 +89,21 @@ export class ManagerReplacer {
   }
 
   #decide(view: ReadTx): Step {
-    const { clock, log, stallClock } = this.#options;
+    const { clock, log, operations, stallClock } = this.#options;
     const cluster = theCluster(view);
     const { managers: status = ManagerPolicyStatus.create() } = cluster;
     const wasDownRecently = (id: string): boolean => this.#unstableUntilMs.has(id);
     const stalls = stallClock.read(clock.now());
-    const situation = { view, cluster, status, members: log.members(), now: stalls.now, stalls, wasDownRecently };
+    const situation = {
+      view,
+      operations,
+      cluster,
+      status,
+      members: log.members(),
+      now: stalls.now,
+      stalls,
+      wasDownRecently,
+    };
     return status.replacement?.state === State.RUNNING
       ? advanceReplacement(situation, status.replacement)
       : startReplacement(situation);

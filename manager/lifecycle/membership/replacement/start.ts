@@ -2,12 +2,11 @@
 
 import { ManagerReplacement, type ManagerVacancy } from "../../../../proto/gen/managers.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
-import { isMaintenanceActive } from "../../../../proto/model/maintenance/state.ts";
 import { replaceAfterMsOf } from "../../../../proto/model/manager-policy.ts";
 import { nodeName, nodeNameOf } from "../../../../proto/model/node.ts";
 import { strandedWarnings } from "../../nodes/stranded.ts";
 import { type Choice, chooseCandidate, withRole } from "./candidates.ts";
-import { type Situation, type Step, canVote, isDead, isLocked, obstacleOf } from "./step.ts";
+import { type Situation, type Step, canVote, isDead, isLocked, obstacleOf, blockersIn } from "./step.ts";
 
 /**
  * The least time between two replacements. Failed ones count too, because each gives another node the cluster's keys.
@@ -19,9 +18,9 @@ const { MANAGER, WORKER } = NodeRole;
 export function startReplacement(situation: Situation): Step {
   const { cluster, now, view } = situation;
   const { managers: policy } = cluster.spec;
-  // An upgrade or reboot takes managers down on purpose, so it clears the vacancy, and the delay starts again
-  // afterwards.
-  const vacancy = isMaintenanceActive(cluster.maintenance) ? undefined : vacancyOf(situation);
+  // A restart makes a manager seem dead, so the delay starts again after an upgrade or a reboot.
+  const isRestarting = blockersIn(situation).some(({ kind }) => kind === "upgrade" || kind === "reboot");
+  const vacancy = isRestarting ? undefined : vacancyOf(situation);
   if (policy === undefined || vacancy === undefined || now < vacancy.sinceAtMs + replaceAfterMsOf(policy))
     return { status: { vacancy } };
   const choice = choose(situation, vacancy);

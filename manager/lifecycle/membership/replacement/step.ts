@@ -2,16 +2,16 @@
 
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import type { ManagerPolicyStatus } from "../../../../proto/gen/managers.ts";
-import { isMaintenanceActive } from "../../../../proto/model/maintenance/state.ts";
 import { isDown } from "../../../../proto/model/node.ts";
 import type { NormalizedCluster } from "../../../../proto/model/objects.ts";
-import { APPLY_COMMAND } from "../../../../proto/model/restore.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import type { MemberView } from "../../../persistence/replication/group-log.ts";
+import { type Blocker, type Operations, blockersOf, describeWait } from "../../../operations/blockers.ts";
 
 export interface Situation {
   readonly view: ReadTx;
+  readonly operations: Operations;
   readonly cluster: NormalizedCluster;
   readonly status: ManagerPolicyStatus;
   readonly members: readonly MemberView[];
@@ -49,14 +49,16 @@ export function canVote({ isCaughtUp, isDiskFull, reachable }: MemberView): bool
   return isCaughtUp && reachable && !isDiskFull;
 }
 
+/** A replacement is itself a role change, so start.ts checks for those, and adopts a promotion that a user has begun. */
+export function blockersIn({ operations, view }: Situation): readonly Blocker[] {
+  return blockersOf(operations, view, { kind: "replacement", overrides: ["replacement", "role-change"] });
+}
+
 /** Why this manager must not be replaced now, or if the ID is empty, why none must be added. */
 export function obstacleOf(situation: Situation, oldNodeId: string): string | undefined {
-  const { cluster, members } = situation;
-  if (isMaintenanceActive(cluster.maintenance)) return "an upgrade or a reboot is running";
-  if (cluster.restore !== undefined) return `a restore is on hold: run ${APPLY_COMMAND}`;
-  // Until the rotation ends, whoever has the old root's key can pose as any worker.
-  if (cluster.rootCa.rotation !== undefined)
-    return "the root CA is being rotated: start the nodes that are down, or demote and remove them";
+  const { members } = situation;
+  const [blocker] = blockersIn(situation);
+  if (blocker !== undefined) return describeWait(blocker);
   if (isLocked(situation, oldNodeId)) return "it is only locked: run `tsswarm swarm unlock` on it";
   if (members.filter(({ isLearner }) => !isLearner).length === 1)
     return "two managers are less available than one: add two with `tsswarm node promote`";

@@ -10,12 +10,12 @@ import { imageNeeds } from "../../../persistence/store/image-needs.ts";
 import { isOnDownNode } from "../../../persistence/store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { copyId } from "../../../mechanisms/volumes/copies.ts";
-import { operationOn } from "../../../mechanisms/volumes/epochs/busy.ts";
 import { activationErrorOf } from "../../../mechanisms/volumes/epochs/jobs.ts";
 import { createJob } from "../../../mechanisms/volumes/jobs.ts";
 import { VolumeNames, currentAndPreviousMounts, plannedServices } from "../../../mechanisms/volumes/names.ts";
 import { originOf } from "../../../mechanisms/volumes/origin.ts";
 import { type Turn, write } from "../rollout/turn.ts";
+import { SWITCHING, copyChangeOf } from "../../../mechanisms/volumes/operations/sources.ts";
 
 /**
  * Limits the jobs that pile up for a node that stays down. It keeps the images of any stack that expires after that.
@@ -94,8 +94,8 @@ function ownCopies(tx: ReadTx, expiry: NormalizedExpiry): readonly NormalizedVol
 }
 
 function isChanging(tx: ReadTx, name: string): boolean {
-  const kind = operationOn(tx, name)?.kind;
-  if (kind !== "activation") return kind !== undefined;
+  const kind = copyChangeOf(tx, name)?.kind;
+  if (kind === undefined || !SWITCHING.includes(kind)) return kind !== undefined;
   // An activation may never end if its node is down, or has lost the volume. Only a staged one can still add a copy.
   const isStuck = (copy: NormalizedVolumeCopy): boolean =>
     isOnDownNode(tx, copy) || (copy.activation?.stagedId === "" && activationErrorOf(tx, copy) !== "");

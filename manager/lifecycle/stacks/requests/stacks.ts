@@ -58,8 +58,11 @@ import { limitedUser } from "../../../../proto/model/users/permissions.ts";
 import { isOneOff } from "../../../../proto/model/service/one-off.ts";
 import type { NodeReports } from "../unreachable.ts";
 import { checkAvailable } from "../available.ts";
+import { type Operations, checkStart } from "../../../operations/blockers.ts";
+import { subject } from "../../../operations/source.ts";
 
 export interface StackDeps extends ServiceDeps, NodeQueryDeps {
+  readonly operations: Operations;
   /**
    * Throws if the caller may not carry out the plan. Except in a dry run, it runs in the transaction that stores it.
    */
@@ -131,7 +134,7 @@ export async function* deployStack(
   };
   let changes: readonly WarningText[] = [];
   if (dryRun) {
-    if (options.requireIdle === true) checkIdle(real, stack.name);
+    if (options.requireIdle === true) checkIdle(deps, real, stack.name);
     checkReplaces(real, options);
     await plan();
     changes = changesIn(real).map((text) => asWarning("deploy-asks-first", text));
@@ -141,7 +144,7 @@ export async function* deployStack(
     if (draft.rejected.size === 0)
       for (const { step } of draft.steps) deps.store.dryRun((tx) => tx.deploymentSteps.create(step));
   } else if (deploymentOf(real, info) === undefined) {
-    checkIdle(real, stack.name);
+    checkIdle(deps, real, stack.name);
     await plan();
     const timeoutMs = options.timeoutMs || defaultTimeoutMs(draft);
     const fingerprints = await fingerprintsOf(draft, stack);
@@ -153,7 +156,7 @@ export async function* deployStack(
     await submitDeployment(
       deps.store,
       (tx) => {
-        checkIdle(tx, stack.name);
+        checkIdle(deps, tx, stack.name);
         checkReplaces(tx, options);
         deps.admitStack?.(tx, draft);
         checkOthers(tx);
@@ -243,13 +246,8 @@ function deploymentMetadata(
   return { id, stack, byDeployer, requestId: requestId || id, author: authorOf(store.view(), context, leaderId) };
 }
 
-function checkIdle(view: ReadTx, stack: string): void {
-  const other = deploymentOf(view, { stack, requestId: "" });
-  if (other === undefined || hasEnded(other)) return;
-  const [what, cancel] = other.isRemoval ? ["removed", ""] : ["deployed", `, or stop it with "stack cancel ${stack}"`];
-  throw preconditionError(
-    `stack ${stack} is being ${what} by ${other.author}: wait for that with "stack wait ${stack}"${cancel}`,
-  );
+function checkIdle({ operations }: StackDeps, view: ReadTx, stack: string): void {
+  checkStart(operations, view, { kind: "deploy", subject: subject("stack", stack) });
 }
 
 /** Managers retry a call that Raft did not accept, but this request stream is consumed, so the client must retry. */

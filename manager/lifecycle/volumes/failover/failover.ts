@@ -18,7 +18,6 @@ import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { claimantsOf } from "../../../mechanisms/volumes/admission.ts";
 import { hostOf, isHome } from "../../../mechanisms/volumes/copies.ts";
 import { relativesOf } from "../../../mechanisms/volumes/epochs/blocked.ts";
-import { checkNoOperation } from "../../../mechanisms/volumes/epochs/busy.ts";
 import { whyWritersUnknown } from "../../../mechanisms/volumes/epochs/conflicts.ts";
 import { leaseOf } from "../../../mechanisms/volumes/failover/leases.ts";
 import { choices } from "../../../mechanisms/volumes/remedies/options.ts";
@@ -28,6 +27,7 @@ import { promote } from "../../../mechanisms/volumes/replicas/promote.ts";
 import { type Promotion, promotable, promotionsOn } from "../../../mechanisms/volumes/replicas/promotion.ts";
 import { findNode } from "../../nodes/nodes.ts";
 import { findSource, unconfirmedExit } from "./source.ts";
+import { checkVolumeStart } from "../../../mechanisms/volumes/operations/sources.ts";
 
 export function failoverVolume(tx: WriteTx, request: FailoverVolumeRequest): FailoverVolumeResponse {
   const { dryRun, force, name, nodeRef } = request;
@@ -38,8 +38,7 @@ export function failoverVolume(tx: WriteTx, request: FailoverVolumeRequest): Fai
   const requested = nodeRef === "" ? undefined : findNode(tx, nodeRef);
   const first = findSource(tx, name, requested?.id);
   const sources = withCompanions(tx, first);
-  // The target of an earlier failover may have failed too.
-  for (const source of sources) checkNoOperation(tx, source.name, ["activation"]);
+  for (const source of sources) checkVolumeStart(tx, { kind: "failover", volume: source.name });
   const unconfirmed = unconfirmedExit(tx, sources);
   const node = requested ?? freshestNode(tx, first, sources);
   const promotions = promotionsOn(tx, sources, node);

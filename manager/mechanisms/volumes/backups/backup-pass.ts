@@ -3,7 +3,6 @@
 
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { equalValues } from "../../../../proto/base/equal.ts";
-import { restoreHoldOf } from "../../../../proto/model/restore.ts";
 import { nextAttemptAtMs } from "../../../../proto/model/volume/backup-health.ts";
 import type { NormalizedBackupState, NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
 import { pausesBackups } from "../../../../proto/model/recovery.ts";
@@ -21,6 +20,7 @@ import { failed, isRunning, purposeOf, runsAdminCommand, schedulesOfRun, started
 import { sourceOf } from "./source.ts";
 import { postponedUntilMs } from "./starting-task.ts";
 import { syncStates } from "./states.ts";
+import { yields } from "../operations/sources.ts";
 
 const JOBS_MAX = 8;
 const JOBS_PER_NODE_MAX = 2;
@@ -162,8 +162,7 @@ function whenIdle({ now, stalls, tx }: Run, state: NormalizedBackupState): UnixM
     return null;
   }
   if (now < attemptAtMs) return attemptAtMs;
-  // Until the restored state is applied, it may be wrong about where the data is.
-  if (restoreHoldOf(tx) !== undefined || pausesBackups(tx, state.volume)) return null;
+  if (yields(tx, { kind: "backup", volume: state.volume }) || pausesBackups(tx, state.volume)) return null;
   // A backup of the cluster's state waits for running backups of volumes, so that it records their results.
   const latestMs = stalls.deadline({ fromMs: attemptAtMs, limitMs: STATE_WAIT_MS });
   const isEarly = state.volume === "" && now < latestMs;

@@ -15,13 +15,13 @@ import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { sizedOptionsOf } from "../../../../proto/model/volume/sized.ts";
 import type { NewId } from "../../passes/pass.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
-import { checkNoOperation } from "../epochs/busy.ts";
 import { createJob } from "../jobs.ts";
 import { noDestinationText } from "./jobs.ts";
 import { whyNotStoppable } from "./restore-stop.ts";
 import { restoreTargetOf } from "./restore-target.ts";
 import { type Replacement, tasksInTheWay, whyNotReplaceable } from "./restores.ts";
 import { ownersOf } from "./users.ts";
+import { SWITCHING, checkVolumeStart } from "../operations/sources.ts";
 
 /** Includes those that ended in the last hour. */
 const RESTORES_MAX = 1_000;
@@ -58,7 +58,7 @@ export interface BegunRestore {
 export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunRestore {
   const { authorize, backup, groupId = "", newId, overwrite = false, seed, stop = false, volume } = request;
   const { destination: destinationName, id: snapshotId } = backup;
-  checkNoOperation(tx, volume, overwrite ? ["activation"] : []);
+  checkVolumeStart(tx, { kind: "restore", volume, overrides: overwrite ? SWITCHING : [] });
   if (tx.volumeRestores.count() >= RESTORES_MAX) throw exhausted("too many volumes were restored in the last hour");
   const [destination] = tx.backupDestinations.byName(destinationName);
   if ((destination ?? seed) === undefined) throw notFound(noDestinationText(destinationName));

@@ -6,10 +6,10 @@ import type { NormalizedBackupState } from "../../../../proto/model/volume/objec
 import type { StoredBackup } from "../../../../proto/model/volume/repository.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { copyId } from "../copies.ts";
-import { operationOn } from "../epochs/busy.ts";
 import { STATE_ORIGIN, isLater, isRestored, originOf, restoredOrigin, sameDataSinceMs } from "../origin.ts";
 import { isOfOrigin, parseSeriesTag } from "./series.ts";
 import { ownCopies } from "./source.ts";
+import { copyChangeOf } from "../operations/sources.ts";
 
 /**
  * Returns the records to write so that each restored copy begins a series. Otherwise restoring an old backup would make
@@ -34,7 +34,7 @@ export function withCurrentOrigin(tx: ReadTx, state: NormalizedBackupState): Nor
   const { earlier, snapshotId, succeededAtMs, volume } = state;
   if (volume === "") return state.origin === STATE_ORIGIN ? state : { ...state, origin: STATE_ORIGIN };
   const [copy, ...others] = ownCopies(tx, state);
-  if (copy === undefined || others.length > 0 || operationOn(tx, volume) !== undefined) return state;
+  if (copy === undefined || others.length > 0 || copyChangeOf(tx, volume) !== undefined) return state;
   const origin = originOf(copy);
   if (origin === state.origin) return state;
   if (isRestored(origin) || origin === earlier?.origin) return { ...state, origin, earlier: undefined };

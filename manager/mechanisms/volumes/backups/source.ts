@@ -9,11 +9,12 @@ import { currentAmong } from "../../../../proto/model/volume/current.ts";
 import { isOnHost } from "../../../../proto/model/volume/host-path.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { hostOf } from "../copies.ts";
-import { operationOn } from "../epochs/busy.ts";
 import { whyUnsupported } from "../jobs.ts";
 import { explainBlocked, explainLost } from "../remedies/remedies.ts";
 import { usesOf } from "../uses.ts";
 import { liveTasksOn } from "./users.ts";
+import { volumeBlocker } from "../operations/sources.ts";
+import { describe } from "../../../operations/blockers.ts";
 
 export type BackupSource =
   | { readonly kind: "ready"; readonly copy: NormalizedVolumeCopy }
@@ -38,8 +39,8 @@ export function ownCopies(
 
 export function sourceOf(tx: ReadTx, state: Pick<BackupState, "manual" | "services" | "volume">): BackupSource {
   const { manual, volume } = state;
-  const busy = operationOn(tx, volume)?.message;
-  if (busy !== undefined) return { kind: "waiting", reason: busy };
+  const busy = volumeBlocker(tx, { kind: "backup", volume });
+  if (busy !== undefined) return { kind: "waiting", reason: describe(busy) };
   const nodeId = manual?.nodeId ?? "";
   const found = nodeId === "" ? ownCopies(tx, state) : tx.volumes.byName(volume).filter((c) => c.nodeId === nodeId);
   const [copy, ...others] = nodeId === "" ? [...found, ...replicaCopies(tx, volume, found)] : found;

@@ -15,11 +15,12 @@ import { isPerSlot, mountSourceForSlot, mountedBy, rejectsMount } from "../../..
 import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { whyBlocked } from "../epochs/blocked.ts";
-import { operationOn } from "../epochs/busy.ts";
 import { hasFailed, whyUnsupported } from "../jobs.ts";
 import { requirementsOf } from "../requirements.ts";
 import { nextTaskOf } from "../uses.ts";
 import { type ConvertJob, convertJobOf, isPlain, isSwapping } from "./jobs.ts";
+import { volumeBlocker } from "../operations/sources.ts";
+import { explain } from "../../../operations/blockers.ts";
 
 const LEVEL = 5;
 /** How long a service's conversions may go without progress, which includes waiting for a backup or for a task. */
@@ -74,9 +75,8 @@ export function whyNotConvertible(tx: ReadTx, { copy, service }: SizedUse): stri
   if (levelOfVersion(node.description.engineVersion) < LEVEL) return `upgrade the node to ${release} first`;
   if (node.spec.availability !== NodeSpec_Availability.ACTIVE || !meetsPlacement(node, service.spec.task.placement))
     return `no task of service ${service.spec.name} could start there afterwards: activate the node, relax the constraints, or move the volume first`;
-  const operation = operationOn(tx, copy.name);
-  if (operation !== undefined && operation.kind !== "conversion")
-    return `${operation.message}: try again when that has finished`;
+  const blocker = volumeBlocker(tx, { kind: "conversion", volume: copy.name });
+  if (blocker?.verdict === "rejected") return explain(blocker);
   return whyUnsupported(node, "btrfs") ?? whyUnsupported(node, "rsync");
 }
 

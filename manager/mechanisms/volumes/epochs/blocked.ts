@@ -8,8 +8,8 @@ import { awaitsActivation, diskStateOf, epochOf, lineageOf } from "../../../../p
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { hostOf } from "../copies.ts";
 import { hasLeft, rejoinedCopyOf } from "../rejoined.ts";
-import { operationOn } from "./busy.ts";
 import { activationErrorOf } from "./jobs.ts";
+import { copyChangeOf } from "../operations/sources.ts";
 
 /** Returns undefined if tasks may use the copy. Otherwise it needs an operator, unless it `awaitsOperation`. */
 export function whyBlocked(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefined {
@@ -37,7 +37,7 @@ export function whyBlocked(tx: ReadTx, copy: NormalizedVolumeCopy): string | und
 export function awaitsOperation(tx: ReadTx, copy: NormalizedVolumeCopy): boolean {
   if (copy.expiryId !== undefined) return true;
   if (awaitsActivation(copy)) return whyNotActivated(tx, copy) === undefined;
-  return diskStateOf(copy) === VolumeDisk_State.SEALED && operationOn(tx, copy.name)?.kind === "move";
+  return diskStateOf(copy) === VolumeDisk_State.SEALED && copyChangeOf(tx, copy.name)?.kind === "move";
 }
 
 /** Whether a newer copy is known to have replaced this one. */

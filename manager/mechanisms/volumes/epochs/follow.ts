@@ -12,8 +12,8 @@ import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { isHome, withHome } from "../copies.ts";
 import { hasLeft } from "../rejoined.ts";
 import { whyBlocked } from "./blocked.ts";
-import { operationOn } from "./busy.ts";
 import { joinedAfter } from "./conflicts.ts";
+import { copyChangeOf } from "../operations/sources.ts";
 
 const { DOWN } = NodeStatus_State;
 
@@ -78,7 +78,7 @@ function yieldsTo(tx: ReadTx, { home, winner }: Record<"home" | "winner", Normal
   const isBehind = epochOf(home) < epochOf(winner);
   if (lineageOf(home) === lineageOf(winner)) return isBehind || diskStateOf(home) === VolumeDisk_State.REPLICA;
   if (!isBehind || isHome(winner) || !isUnexpected(winner)) return false;
-  if (diskStateOf(home) === VolumeDisk_State.SEALED) return operationOn(tx, home.name)?.kind !== "move";
+  if (diskStateOf(home) === VolumeDisk_State.SEALED) return copyChangeOf(tx, home.name)?.kind !== "move";
   const node = tx.nodes.get(winner.nodeId);
   const isLost = home.missing || (tx.nodes.get(home.nodeId)?.status.state ?? DOWN) === DOWN;
   const isOutlived = isLost && home.meta.updatedAtMs < (epochOf(winner) + 1) * 1_000;

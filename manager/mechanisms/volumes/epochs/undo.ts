@@ -9,8 +9,8 @@ import { mountsAny } from "../../../../proto/model/volume/storage.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { activateCopy } from "./activate.ts";
 import { relativesOf } from "./blocked.ts";
-import { restoreOrActivationOn } from "./busy.ts";
 import { epochJobsOf } from "./jobs.ts";
+import { copyChangeOf } from "../operations/sources.ts";
 
 /** Whether an activation is still pending, and no task can have written to the copies that are already active. */
 export function canUndo(tx: ReadTx, copies: readonly NormalizedVolumeCopy[]): boolean {
@@ -30,7 +30,7 @@ export function canUndo(tx: ReadTx, copies: readonly NormalizedVolumeCopy[]): bo
  */
 export function isUndoSuspended(tx: ReadTx, copies: readonly NormalizedVolumeCopy[]): boolean {
   return (
-    restoreHoldOf(tx) !== undefined || copies.some(({ name }) => restoreOrActivationOn(tx, name)?.kind === "restore")
+    restoreHoldOf(tx) !== undefined || copies.some(({ name }) => copyChangeOf(tx, name, ["move"])?.kind === "restore")
   );
 }
 

@@ -14,7 +14,6 @@ import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { WakeTimes } from "../../passes/wake-times.ts";
 import { isHome } from "../copies.ts";
 import { activationWrites } from "../epochs/activate.ts";
-import { operationOn } from "../epochs/busy.ts";
 import { createJob } from "../jobs.ts";
 import { promote } from "../replicas/promote.ts";
 import { promotionsOn } from "../replicas/promotion.ts";
@@ -22,6 +21,7 @@ import { isLease, leaseOf } from "./leases.ts";
 import { currentLostWrites, lostBy } from "./lost-writes.ts";
 import { planProtection } from "./protection.ts";
 import { shutdownMove } from "./shutdown.ts";
+import { volumeBlocker } from "../operations/sources.ts";
 
 /** A change of one of these may affect any volume. */
 const SHARED_KINDS: ReadonlySet<string> = new Set(["node", "service", "cluster", "volumeMove"]);
@@ -102,7 +102,8 @@ export class FailoverPass implements Pass {
 /** Does nothing until the standby has reported and any move has failed. Returns false if the transaction is full. */
 function failOver(tx: WriteTx, home: NormalizedVolumeCopy, protection: VolumeProtection, { limit, now }: Run): boolean {
   const standby = tx.nodes.get(protection.standbyNodeId);
-  if (standby === undefined || operationOn(tx, home.name) !== undefined) return true;
+  const blocker = volumeBlocker(tx, { kind: "failover", volume: home.name, isAutomatic: true });
+  if (standby === undefined || blocker !== undefined) return true;
   const promotions = promotionsOn(tx, [home], standby);
   for (const promotion of typeof promotions === "string" ? [] : promotions) {
     const writes = activationWrites(tx, promotion.replica, { services: home.homeOf, now });

@@ -12,12 +12,12 @@ import { FAILOVER_AFTER_DAEMON_MS, FAILOVER_AFTER_MS } from "../../../../proto/m
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
-import { operationOn, restoreOrActivationOn } from "../epochs/busy.ts";
 import { whyWritersUnknown } from "../epochs/conflicts.ts";
 import { desiredOptionsOf } from "../replicas/desired.ts";
 import type { DesiredJob } from "../replicas/jobs.ts";
 import { leaseOf, notArmed } from "./leases.ts";
 import { standbyFor } from "./standby.ts";
+import { copyChangeOf } from "../operations/sources.ts";
 
 export interface Plan {
   readonly protection?: VolumeProtection;
@@ -41,13 +41,13 @@ export function planProtection(tx: ReadTx, home: NormalizedVolumeCopy, stalls: S
   const work = { $case: "lease", value: { epoch: epochOf(home), maxLossMs } } as const;
   const isSame = lease !== undefined && equalValues(lease.work, work);
   const kept = isSame && !isFinished(lease) && (isAbsent || lease.nodeId === standby?.id) ? lease : undefined;
-  const delay = whyWritersUnknown(tx) ?? restoreOrActivationOn(tx, home.name)?.message;
+  const delay = whyWritersUnknown(tx) ?? copyChangeOf(tx, home.name, ["move"])?.summary;
   const before = home.protection;
   const disarmReason = kept?.armed === true ? "" : (before?.disarmReason ?? "");
   const unarmed = kept?.armed === true ? "" : notArmed(kept?.status.error || disarmReason);
   const problem = typeof choice === "string" ? choice : (delay ?? unarmed);
   const isStopping = shuttingDown || tx.nodes.get(lease?.nodeId ?? "")?.description.shuttingDown === true;
-  const isPlanned = isStopping || !isSame || operationOn(tx, home.name) !== undefined;
+  const isPlanned = isStopping || !isSame || copyChangeOf(tx, home.name) !== undefined;
   const isUnchanged = before !== undefined && (before.problem === "") === (problem === "");
   const protection = {
     maxLossMs,

@@ -6,9 +6,9 @@ import { isBeforeCommit } from "../../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../../proto/model/volume/objects.ts";
 import type { NewId } from "../../passes/pass.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
-import { operationOn } from "../epochs/busy.ts";
 import { OPEN_MOVES_MAX, newMove, openMoveCount } from "../moves/start.ts";
 import { switchesOn } from "../moves/switches.ts";
+import { copyChangeOf } from "../operations/sources.ts";
 
 /** Returns undefined if the volume must wait for its host instead. */
 export function shutdownMove(
@@ -19,7 +19,7 @@ export function shutdownMove(
   const node = tx.nodes.get(home.nodeId);
   if (node === undefined || openMoveCount(tx) >= OPEN_MOVES_MAX) return undefined;
   const found = switchesOn(tx, node).find(({ group }) => group.volumes.includes(home.name));
-  if (found === undefined || found.group.volumes.some((name) => operationOn(tx, name) !== undefined)) return undefined;
+  if (found === undefined || found.group.volumes.some((name) => copyChangeOf(tx, name) !== undefined)) return undefined;
   return newMove(found.group, { id: newId(), now, target: found.target });
 }
 

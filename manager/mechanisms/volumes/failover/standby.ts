@@ -9,12 +9,12 @@ import { FAILOVER_MANAGERS_MIN } from "../../../../proto/model/volume/lease.ts";
 import { plainVolumeWarning } from "../../../../proto/model/volume/replica-health.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { whyBlocked } from "../epochs/blocked.ts";
-import { operationOn } from "../epochs/busy.ts";
 import { presumedUp } from "../moves/target.ts";
 import { whyCannotTakeOver } from "../placement/rule.ts";
 import { linkedHomes } from "../replicas/companions.ts";
 import { promotionsOn } from "../replicas/promotion.ts";
 import { isLease, leaseOf } from "./leases.ts";
+import { copyChangeOf } from "../operations/sources.ts";
 
 /** Returns the reason instead if there is none. It prefers the current standby, and then another zone. */
 export function standbyFor(tx: ReadTx, home: NormalizedVolumeCopy): NormalizedNode | string {
@@ -41,7 +41,7 @@ export function standbyFor(tx: ReadTx, home: NormalizedVolumeCopy): NormalizedNo
   return (
     results.find((result) => typeof result !== "string") ??
     results[0] ??
-    operationOn(tx, home.name)?.message ??
+    copyChangeOf(tx, home.name)?.summary ??
     "no other node has a replica: add a node that can run its service, or relax the service's constraints"
   );
 }

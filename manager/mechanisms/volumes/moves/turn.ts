@@ -7,11 +7,12 @@ import type { NormalizedNode } from "../../../../proto/model/objects.ts";
 import type { NormalizedVolumeMove } from "../../../../proto/model/volume/objects.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { copyOn } from "../copies.ts";
-import { restoreOrActivationOn } from "../epochs/busy.ts";
 import { groupsOn, servicesOf } from "./group.ts";
 import { whyStuck } from "./source.ts";
 import { type MoveRun, type Step, failed, next, waitFor } from "./step.ts";
 import { bookAfterMoves, chooseTarget } from "./target.ts";
+import { volumeBlocker } from "../operations/sources.ts";
+import { describe } from "../../../operations/blockers.ts";
 
 /** Moves that copy at once, from or to one node and in the cluster. */
 const NODE_MOVES_MAX = 2;
@@ -31,9 +32,11 @@ export function awaitTurn(tx: ReadTx, move: NormalizedVolumeMove, source: Normal
   const group = groupsOn(tx, source)(move.volumes);
   const stuck = whyStuck(tx, group);
   if (stuck !== undefined) return failed(stuck);
-  const [operation] = group.volumes.flatMap((name) => restoreOrActivationOn(tx, name) ?? []);
+  const [operation] = group.volumes.flatMap(
+    (name) => volumeBlocker(tx, { kind: "move", volume: name, overrides: ["move"] }) ?? [],
+  );
   if (operation !== undefined) {
-    const what = `another operation: ${operation.message}`;
+    const what = `another operation: ${describe(operation)}`;
     return waitFor(move, { from: move.phaseAtMs, limitMs: OPERATION_MAX_MS, what }, run);
   }
   const current = { ...move, volumes: group.volumes, services: servicesOf(group), waiting: "" };

@@ -15,15 +15,15 @@ import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { hostOf } from "../copies.ts";
 import { activationWrites } from "../epochs/activate.ts";
 import { relativesOf } from "../epochs/blocked.ts";
-import { checkNoOperation } from "../epochs/busy.ts";
 import { activationErrorOf, epochJobsOf } from "../epochs/jobs.ts";
 import { canUndo, isIntact, isUndoSuspended, undoActivation } from "../epochs/undo.ts";
 import { withCompanions } from "./companions.ts";
+import { checkVolumeStart } from "../operations/sources.ts";
 
 /** Also takes back the other volumes of the same tasks. Throws FailedPrecondition. */
 export function cancelFailover(tx: WriteTx, replica: NormalizedVolumeCopy): void {
   if (takeBack(tx, replica)) return;
-  checkNoOperation(tx, replica.name, ["activation"]);
+  checkVolumeStart(tx, { kind: "activation", volume: replica.name });
   throw preconditionError(
     `the failover of volume ${replica.name} is still pending, but it is too late to cancel: ${hostOf(tx, replica)} may already have promoted a volume of its tasks`,
   );

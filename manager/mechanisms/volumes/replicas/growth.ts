@@ -12,9 +12,10 @@ import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { slotOfVolume } from "../backups/users.ts";
 import { whyBlocked } from "../epochs/blocked.ts";
-import { operationOn } from "../epochs/busy.ts";
 import { hasFailed } from "../jobs.ts";
 import { CONFIRM_MS, sizeCheckOf } from "./size-check.ts";
+import { volumeBlocker } from "../operations/sources.ts";
+import { explain } from "../../../operations/blockers.ts";
 
 const GROWTH_MAX_MS = 600_000;
 
@@ -58,5 +59,7 @@ export function growthErrorOf(tx: ReadTx, growth: Growth, stalls: Stalls): strin
   const isLate = stalls.now >= growthDeadlineOf(growth, stalls);
   if (job !== undefined && hasFailed(job)) return check === undefined || isLate ? job.status.error : undefined;
   if (isDown(tx.nodes.get(home.nodeId))) return "the node is down";
-  return isLate ? "timed out" : operationOn(tx, home.name)?.message;
+  if (isLate) return "timed out";
+  const blocker = volumeBlocker(tx, { kind: "growth", volume: home.name });
+  return blocker?.verdict === "rejected" ? explain(blocker) : undefined;
 }

@@ -13,10 +13,10 @@ import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { isAdmitted } from "../admission.ts";
 import { isHome } from "../copies.ts";
 import { whyBlocked } from "../epochs/blocked.ts";
-import { operationOn } from "../epochs/busy.ts";
 import { VolumeNames } from "../names.ts";
 import { desiredOptionsOf, mountsWithoutHome } from "./desired.ts";
 import { placeVolumeReplicas } from "./placement.ts";
+import { volumeBlocker } from "../operations/sources.ts";
 
 export type DesiredJob = Pick<VolumeJob, "nodeId" | "ownerId" | "peerNodeId" | "volume"> & {
   readonly work: NonNullable<VolumeJob["work"]>;
@@ -56,7 +56,10 @@ export function desiredJobs(
   const { capacityBytes, replicaIntervalMs: intervalMs } = options;
   const own = { volume: home.name, ownerId: home.id };
   const isLost = home.missing || isDown(tx.nodes.get(home.nodeId));
-  const grows = !isLost && capacityBytes > (home.disk?.capacityBytes ?? 0) && operationOn(tx, home.name) === undefined;
+  const grows =
+    !isLost &&
+    capacityBytes > (home.disk?.capacityBytes ?? 0) &&
+    volumeBlocker(tx, { kind: "growth", volume: home.name }) === undefined;
   const resize: DesiredJob[] = grows
     ? [{ ...own, nodeId: home.nodeId, peerNodeId: "", work: { $case: "resize", value: { capacityBytes } } }]
     : [];

@@ -14,12 +14,12 @@ import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { ConversionSteps } from "../conversion/steps.ts";
 import { activateCopy, activationWrites } from "../epochs/activate.ts";
-import { operationOn } from "../epochs/busy.ts";
 import { awaitedReports } from "../epochs/conflicts.ts";
 import { createJob } from "../jobs.ts";
 import { continueCancellation } from "./cancel-failover.ts";
 import { type DesiredJob, type Source, desiredJobs, isVolumeReplicaJob, sourcesOf } from "./jobs.ts";
 import { checkedTimeOf, mayGrow, pendingGrowthOf, sizeCheckFor, sizeCheckOf } from "./size-check.ts";
+import { copyChangeOf } from "../operations/sources.ts";
 
 /** The delay before a failed replicate job is replaced. A failed growth is never repeated. */
 const RETRY_MS = 60_000;
@@ -107,7 +107,7 @@ export class VolumeReplicaPass implements Pass {
  */
 function startLineage(tx: WriteTx, { home, options }: Source, { limit, now }: Run): boolean {
   if (options.replicas <= 1 || lineageOf(home) !== "" || home.missing) return true;
-  if ((restoreHoldOf(tx) ?? awaitedReports(tx)) !== undefined || operationOn(tx, home.name) !== undefined) return true;
+  if ((restoreHoldOf(tx) ?? awaitedReports(tx)) !== undefined || copyChangeOf(tx, home.name) !== undefined) return true;
   // An activation would interrupt the growth.
   if (options.capacityBytes > (home.disk?.capacityBytes ?? 0) || pendingGrowthOf(tx, home) !== undefined) return true;
   const activation = { services: home.homeOf, now };

@@ -6,19 +6,18 @@ import { isSwarmError } from "../../../../proto/base/errors.ts";
 import type { RestoreTestSpec } from "../../../../proto/gen/backup-specs.ts";
 import { RestoreTestRun } from "../../../../proto/gen/restore-tests.ts";
 import { pausesBackups } from "../../../../proto/model/recovery.ts";
-import { restoreHoldOf } from "../../../../proto/model/restore.ts";
 import type { NormalizedRestoreTest } from "../../../../proto/model/volume/objects.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
 import { type NewId, type Pass, earlier } from "../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { failureOf, jobDeadline } from "../backups/jobs.ts";
-import { isRunning } from "../backups/runs.ts";
 import { currentCopies } from "../backups/source.ts";
 import { createJob, hasSucceeded, removeJobsOf } from "../jobs.ts";
 import { type TestPlan, planTest, testsRunningOn } from "./plan.ts";
 import { putTest, withResult } from "./runs.ts";
 import { backupStateOf, hasAdminSchedule, rescheduled, serviceScheduleOf } from "./schedules.ts";
+import { volumeBlocker } from "../operations/sources.ts";
 
 /** Scheduled tests wait while this many run, or any on their node. */
 const RUNNING_MAX = 4;
@@ -115,9 +114,10 @@ function startIfDue(step: Step, test: NormalizedRestoreTest, spec: RestoreTestSp
 
 /** A test waits for a backup that is in progress, and for the first scheduled one, which has its own alerts. */
 function mustWait(tx: ReadTx, test: NormalizedRestoreTest): boolean {
-  if (restoreHoldOf(tx) !== undefined || pausesBackups(tx, test.volume)) return true;
+  if (volumeBlocker(tx, { kind: "restore-test", volume: test.volume, isAutomatic: true }) !== undefined) return true;
+  if (pausesBackups(tx, test.volume)) return true;
   const state = backupStateOf(tx, test);
-  if (state !== undefined && (isRunning(state) || (state.snapshotId === "" && state.dueAtMs !== 0))) return true;
+  if (state !== undefined && state.snapshotId === "" && state.dueAtMs !== 0) return true;
   // Placing the test reads all tasks, so the usual outcome is checked first.
   if (currentCopies(tx, test.volume).some(({ nodeId }) => testsRunningOn(tx, nodeId) > 0)) return true;
   return tx.volumeJobs.all().filter(({ work }) => work?.$case === "restoreTest").length >= RUNNING_MAX;

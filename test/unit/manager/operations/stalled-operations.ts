@@ -36,6 +36,7 @@ import { VolumeCluster, local, specOf } from "../../../support/clusters/volume-c
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { UpgradeRig } from "../features/maintenance/upgrade-rig.ts";
 import { protectedCluster } from "../mechanisms/volumes/protection/cluster.ts";
+import { CATALOG } from "../../../../manager/features/catalog.ts";
 
 export const RUNNING = "running";
 export const DONE = "done";
@@ -240,7 +241,7 @@ export function managerReplacement(t: TestContext): Stalled {
   cluster.commit((tx) => tx.clusters.update(normalizeCluster({ ...theCluster(tx), spec, managers })));
   const pass = (ms: number): Promise<void> => {
     cluster.nowMs += ms;
-    return new ManagerReplacer({
+    return new ManagerReplacer({ operations: CATALOG.operations,
       store: cluster.store,
       log: { members: () => members, readBarrier: () => Promise.resolve(), removeMember: () => Promise.resolve() },
       clock: { ...systemClock, now: () => cluster.nowMs },

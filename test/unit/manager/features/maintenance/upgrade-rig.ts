@@ -28,6 +28,7 @@ import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { addCluster, addNode, memoryStore } from "../../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
 import { StallClock } from "../../../../../manager/operations/stall-clock.ts";
+import { CATALOG } from "../../../../../manager/features/catalog.ts";
 
 const TIMES = { monitorMs: 3_000, timeoutMs: 30_000, finishAfterMs: 100_000 };
 
@@ -37,7 +38,12 @@ export class UpgradeRig {
   readonly hosts = new Map<string, FakeHost>();
   /** Each is an action, followed by its node if it has one. */
   readonly events: string[] = [];
-  readonly #control = maintenanceHandlers(this.store, seededRandom(1), "m1");
+  readonly #control = maintenanceHandlers({
+    store: this.store,
+    random: seededRandom(1),
+    leaderId: "m1",
+    operations: CATALOG.operations,
+  });
   leaderId = "m1";
   canTransfer = true;
   findings: DoctorFinding[] = [];

@@ -54,7 +54,14 @@ class Group extends RouteCluster {
       removeMember: (raftId: number) => Promise.resolve(void this.members.delete(raftId.toString(36))),
     };
     const { stallClock, store } = this.fake;
-    return new ManagerReplacer({ store, stallClock, log, clock: this.#clock, logger: silentLogger });
+    return new ManagerReplacer({
+      operations: CATALOG.operations,
+      store,
+      stallClock,
+      log,
+      clock: this.#clock,
+      logger: silentLogger,
+    });
   }
 
   patch(id: string, patch: Patch): void {
@@ -128,7 +135,7 @@ type Case = readonly [change: (group: Group) => unknown, expected: RegExp];
 
 const MAINTENANCE = { maintenance: Maintenance.create({ state: Maintenance_State.RUNNING }) };
 const OBSTACLES: readonly Case[] = [
-  [(group) => group.patchCluster({ restore: {} }), /restore is on hold/],
+  [(group) => group.patchCluster({ restore: {} }), /being restored: finish with .*--apply/],
   [(group) => group.patchCluster({ rootCa: { rotation: {} } }), /root CA is being rotated/],
   [
     (group) => {
@@ -223,7 +230,7 @@ test("promotes nobody, and the alert says why", async () => {
 test("cancels a replacement before the removal, and demotes the new node again", async () => {
   const cases: readonly Case[] = [
     ...OBSTACLES,
-    [(group) => group.patchCluster(MAINTENANCE), /upgrade or a reboot/],
+    [(group) => group.patchCluster(MAINTENANCE), /reboot is in progress/],
     [(group) => group.join("m3"), /cancelled: m3 is back\.$/],
     [(group) => group.accepts("swarm update --managers 0"), /turned off/],
     [(group) => group.patch("w1", { spec: { labels: {} } }), /no longer meets/],

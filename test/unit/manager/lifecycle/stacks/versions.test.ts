@@ -18,6 +18,7 @@ import { stackMessages } from "../../../../../proto/rpc/stack-messages.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { StackCluster } from "../../../../support/clusters/stack-cluster.ts";
 import { shop } from "../../../../support/fixtures/shop.ts";
+import { CATALOG } from "../../../../../manager/features/catalog.ts";
 
 const SHOP = { stack: "shop", requestId: "" };
 const file = (text: string): { source: Buffer } => ({ source: Buffer.from(text) });
@@ -132,7 +133,13 @@ test("the last deploy is current, even if its leader had lost earlier versions i
 
 test("a deployer with many stacks leaves room for the files of others", async () => {
   const cluster = new StackCluster();
-  const deps = { store: cluster.fake.store, clock: systemClock, random: seededRandom(2), admitStack: () => undefined };
+  const deps = {
+    operations: CATALOG.operations,
+    store: cluster.fake.store,
+    clock: systemClock,
+    random: seededRandom(2),
+    admitStack: () => undefined,
+  };
   const source = Buffer.alloc(STORED_BYTES_MAX.source);
   for (let at = 0; at < 130; at += 1)
     await Array.fromAsync(deployStack(deps, stackMessages(StackSpec.create({ name: `pr-${at}` }), { source }), LOCAL));

@@ -7,7 +7,6 @@ import { forgetVolume } from "../../../../../manager/lifecycle/volumes/forget.ts
 import { startMove } from "../../../../../manager/lifecycle/volumes/move.ts";
 import { copyOn } from "../../../../../manager/mechanisms/volumes/copies.ts";
 import { type ActivateOptions, activateCopy } from "../../../../../manager/mechanisms/volumes/epochs/activate.ts";
-import { operationOn } from "../../../../../manager/mechanisms/volumes/epochs/busy.ts";
 import { createJob } from "../../../../../manager/mechanisms/volumes/jobs.ts";
 import { RestoreHold, VolumeSupport } from "../../../../../proto/gen/objects.ts";
 import { NodeSpec_Availability, VolumePolicy } from "../../../../../proto/gen/specs.ts";
@@ -17,6 +16,8 @@ import { VolumeDisk_State } from "../../../../../proto/gen/volumes.ts";
 import { withMeta } from "../../../../../proto/model/service/stack.ts";
 import { EpochCluster } from "../../../../support/clusters/epoch-cluster.ts";
 import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
+import { copyChangeOf } from "../../../../../manager/mechanisms/volumes/operations/sources.ts";
+import { VolumeRestore } from "../../../../../proto/gen/backups.ts";
 
 const { ACTIVE, RETIRED, SEALED } = VolumeDisk_State;
 const POLICIES = [VolumePolicy.WAIT, VolumePolicy.EMPTY];
@@ -54,12 +55,12 @@ test("a task waits for the activation under both policies, and the old home is r
     startAgain(cluster);
     assert.equal(cluster.reasonOf("db"), "it is waiting for host-b to activate volume data");
     assert.deepEqual(cluster.jobs(), ["activate b"]);
-    assert.equal(operationOn(cluster.view, "data")?.kind, "activation");
+    assert.equal(copyChangeOf(cluster.view, "data")?.kind, "activation");
     cluster.silent.clear();
     cluster.settle();
     assert.equal(cluster.first("db").nodeId, "b");
     assert.deepEqual(cluster.states("data"), ["a: retired", "b: active"]);
-    assert.deepEqual([cluster.jobs(), operationOn(cluster.view, "data")], [[], undefined]);
+    assert.deepEqual([cluster.jobs(), copyChangeOf(cluster.view, "data")], [[], undefined]);
   }
 });
 
@@ -276,6 +277,7 @@ test("moves and restores exclude volume use, and a restored state drops them but
   const cluster = stopped();
   restoreOn(cluster, "b");
   const work = { $case: "restore", value: RestoreWork.create({ overwrite: true }) } as const;
+  cluster.commit((tx) => tx.volumeRestores.create(withMeta(VolumeRestore.create({ id: "x", volume: "data" }))));
   cluster.commit((tx) => createJob(tx, { id: "job", nodeId: "a", ownerId: "x", volume: "data", work }));
   assert.throws(() => cluster.use("data", "a"), /is being restored/);
   const move = { ...VolumeMove.create(), id: "move", volumes: ["data"], phase: VolumeMove_Phase.FINISHING };

@@ -19,6 +19,7 @@ import { loginOf, testClient } from "../../../../../support/registry/client.ts";
 import { sampleIndex, TYPES, partOf, referenceTo, sampleImage } from "../../../../../support/registry/sample-image.ts";
 import { BANK, SHOP, type Fields, assertDenied, replicas, service } from "../deployer/support/bench.ts";
 import { type Images, PRIVATE, PUBLIC, openImages } from "./support.ts";
+import { CATALOG } from "../../../../../../manager/features/catalog.ts";
 
 const SECRET = PRIVATE.root.digest;
 const digestOf = (letter: string): string => `sha256:${letter.repeat(64)}`;
@@ -245,6 +246,7 @@ test("a deployer whose credential is revoked while their image is verified creat
   };
   setKey("key");
   const control = authorizeControl(bench.control, {
+    operations: CATALOG.operations,
     store: bench.fake.store,
     clock: systemClock,
     verifyImage,

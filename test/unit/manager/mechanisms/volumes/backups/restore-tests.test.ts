@@ -181,7 +181,7 @@ test("a command runs only on a node that enforces the limits that its service re
 test("a test survives a new leader and a slow command, and delays no backup", async (t) => {
   const cluster = await backedUp(t);
   await pending(cluster, "--timeout 3h -- check");
-  await cluster.fails(TEST, /already being tested/);
+  await cluster.fails(TEST, /is being tested: wait, or run/);
   await cluster.fails("destination rm disk", /wait for the test of volume shop_data/);
   cluster.newLeader();
   await cluster.pass(3 * HOUR_MS);

@@ -10,6 +10,7 @@ import type { Scenario } from "../../../../../../proto/gen/whatif.ts";
 import type { EpochCluster } from "../../../../../support/clusters/epoch-cluster.ts";
 import { whatIfDeps } from "../../../../../support/clusters/whatif.ts";
 import { protectedCluster } from "./cluster.ts";
+import { CATALOG } from "../../../../../../manager/features/catalog.ts";
 
 const { signal } = new AbortController();
 
@@ -72,7 +73,7 @@ test("a plan does not take a pending failover for impossible", async () => {
 test("a lease does not hold up a reboot", () => {
   const { view } = protectedCluster();
   assert.deepEqual(
-    view.nodes.all().flatMap((node) => whyBusy(view, node) ?? []),
+    view.nodes.all().flatMap((node) => whyBusy(CATALOG.operations, view, node) ?? []),
     [],
   );
 });
