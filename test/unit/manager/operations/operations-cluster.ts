@@ -2,7 +2,6 @@
 // is open, its nodes report nothing, so whatever has started stays in progress.
 
 import { createControl } from "../../../../manager/control/create-control.ts";
-import { maintenanceHandlers } from "../../../../manager/features/maintenance/handlers.ts";
 import { rebootDriver } from "../../../../manager/features/maintenance/reboot/driver.ts";
 import { type RebootDeps, startReboot } from "../../../../manager/features/maintenance/reboot/start.ts";
 import type { Leader } from "../../../../manager/features/maintenance/run.ts";
@@ -28,6 +27,7 @@ import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { local } from "../../../support/clusters/volume-cluster.ts";
 import { whatIfDeps } from "../../../support/clusters/whatif.ts";
 import { CATALOG } from "../../../../manager/features/catalog.ts";
+import type { ClusterControl } from "../../../../manager/mechanisms/calls/cluster-control.ts";
 
 /** Two sets of subjects that have nothing in common. The volume's service is stopped, and "web" runs on `spare`. */
 export const SIDES = {
@@ -52,14 +52,15 @@ export class OperationsCluster extends BackupCluster {
     workloadsOf: () => Promise.resolve(Workloads.create()),
   });
 
-  readonly control = createControl({
-    ...this.deps,
-    clock: this.#clock,
-    maintenance: maintenanceHandlers(this.#reboots()),
+  readonly control: ClusterControl = {
+    ...createControl({
+      ...this.deps,
+      clock: this.#clock,
+      prepareRotation: (current, request) =>
+        prepareRotation({ clock: systemClock, random: this.#random }, current, request),
+    }),
     startReboot: (request, { signal }) => startReboot(this.#reboots(), request, signal),
-    prepareRotation: (current, request) =>
-      prepareRotation({ clock: systemClock, random: this.#random }, current, request),
-  });
+  };
 
   /** `plain` lists the sides whose volume has no size. Each volume has a backup. */
   static async start(plain: readonly Side[] = []): Promise<OperationsCluster> {
@@ -102,7 +103,14 @@ export class OperationsCluster extends BackupCluster {
     this.patch({ spec: { ...theCluster(this.view).spec, managers } });
     this.lose("m3");
     const log = { members: () => this.#members(), readBarrier: async () => {}, removeMember: async () => {} };
-    const options = { stallClock: this.stallClock, store: this.store, log, clock: this.#clock, logger: silentLogger, operations: CATALOG.operations };
+    const options = {
+      stallClock: this.stallClock,
+      store: this.store,
+      log,
+      clock: this.#clock,
+      logger: silentLogger,
+      operations: CATALOG.operations,
+    };
     for (const ms of [0, 1]) {
       this.nowMs += ms;
       await new ManagerReplacer(options).step(LOCAL.signal);

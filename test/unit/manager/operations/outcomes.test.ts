@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { deployerControl } from "../../../../manager/control/deployer/control.ts";
 import { scopedReads } from "../../../../manager/control/scope/reads.ts";
-import { Scope } from "../../../../manager/control/scope/scope.ts";
+import { Scope } from "../../../../manager/lifecycle/users/scope/scope.ts";
 import { restrictReads } from "../../../../manager/control/view/control.ts";
 import { theCluster } from "../../../../manager/persistence/store/lookups.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";
@@ -17,7 +17,6 @@ import { normalizeUser } from "../../../../proto/model/users/user.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { OperationsCluster, SIDES } from "./operations-cluster.ts";
 import { STARTS, saveMigration } from "./starts.ts";
-import { CATALOG } from "../../../../manager/features/catalog.ts";
 
 async function started(kind: OperationKind): Promise<{ cluster: OperationsCluster; ref: string }> {
   const cluster = await OperationsCluster.start(kind === "conversion" ? [SIDES.one] : []);
@@ -81,7 +80,7 @@ test("a deployer sees and cancels their own stack's deploy, but neither another'
   const { cluster, ref } = await started("deploy");
   for (const kind of ["deploy", "reboot", "backup"] as const) await STARTS[kind].request(cluster, SIDES.two, false);
   const user = normalizeUser(User.fromPartial({ spec: { name: "ci", role: UserRole.DEPLOYER, stacks: ["one"] } }));
-  const [deps, context] = [{ ...cluster.deps, operations: CATALOG.operations }, { ...LOCAL, user }];
+  const [deps, context] = [cluster.deps, { ...LOCAL, user }];
   const reads = scopedReads(cluster.control, deps, new Scope(cluster.view, user));
   const { operations: seen } = await reads.listOperations({}, context);
   assert.deepEqual(seen.map(({ id, kind }) => (id === ref ? "own" : kind)).sort(), ["own", "reboot"]);

@@ -241,7 +241,8 @@ export function managerReplacement(t: TestContext): Stalled {
   cluster.commit((tx) => tx.clusters.update(normalizeCluster({ ...theCluster(tx), spec, managers })));
   const pass = (ms: number): Promise<void> => {
     cluster.nowMs += ms;
-    return new ManagerReplacer({ operations: CATALOG.operations,
+    return new ManagerReplacer({
+      operations: CATALOG.operations,
       store: cluster.store,
       log: { members: () => members, readBarrier: () => Promise.resolve(), removeMember: () => Promise.resolve() },
       clock: { ...systemClock, now: () => cluster.nowMs },

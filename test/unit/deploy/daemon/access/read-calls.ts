@@ -9,6 +9,7 @@ import { invoke } from "../../../../../proto/rpc/intercept.ts";
 import type { Handlers, Service } from "../../../../../proto/rpc/methods.ts";
 import { type MarkedCluster, type Role, markedCluster } from "./marked-cluster.ts";
 import { type MarkedDaemon, markedDaemon } from "./marked-daemon.ts";
+import { operationId } from "../../../../../manager/operations/source.ts";
 
 export const marked: MarkedCluster = await markedCluster();
 export const daemon: MarkedDaemon = markedDaemon(marked);
@@ -33,7 +34,11 @@ export const CONTROL: Readonly<Record<string, readonly object[]>> = {
   getNode: [{ ref: "m1" }],
   listVolumeOperations: [{}],
   listOperations: [{}],
-  getOperation: [{ ref: "deploy-" }],
+  getOperation: cluster.store
+    .view()
+    .deployments.all()
+    .filter(({ stack }) => stack === "shop")
+    .map(({ id }) => ({ ref: operationId("deploy", { key: id }) })),
   listClusterVolumes: [{ ...ALL, sizes: true }],
   listBackupStates: [{ destination: "" }],
   listBackupSummaries: [{ destination: "" }],
