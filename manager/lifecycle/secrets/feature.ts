@@ -9,12 +9,15 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { createFile, updateFile, setFile, removeFile } from "./write.ts";
 import { paged, asHandler } from "../../mechanisms/calls/handlers.ts";
 import { listFiles, getFile } from "./read.ts";
+import type { Operations } from "../../operations/blockers.ts";
 
 export function passes({ newId }: PassBasics): StagedPasses {
   return { "service specs": [new FileRollPass(newId)], cleanup: [new FileSweepPass()] };
 }
 
-export function handlers(deps: ServiceDeps & { readonly clock: Clock }): FeatureHandlers {
+export function handlers(
+  deps: ServiceDeps & { readonly clock: Clock; readonly operations: Operations },
+): FeatureHandlers {
   const { clock, store } = deps;
   return {
     createFile: (request) => createFile(deps, request),
