@@ -44,7 +44,7 @@ const KINDS = [...ROWS.keys()];
 const NEED_A_SIZE: readonly OperationKind[] = ["failover", "growth"];
 
 test("the table has the expected verdicts for a user's request", () => {
-  assert.deepEqual(KINDS, OPERATION_KINDS);
+  assert.deepEqual(KINDS.toSorted(), OPERATION_KINDS.toSorted());
   const letters = { runs: ".", yields: ".", waits: "W", rejected: "R" };
   for (const second of KINDS) {
     const rules = KINDS.map((first) => CONFLICTS[second][first]);

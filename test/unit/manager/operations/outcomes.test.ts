@@ -79,7 +79,10 @@ test("an update whose task fails has failed, and only its own deployer or an adm
 test("a deployer sees and cancels their own stack's deploy, but neither another's nor a reboot", async () => {
   const { cluster, ref } = await started("deploy");
   for (const kind of ["deploy", "reboot", "backup"] as const) await STARTS[kind].request(cluster, SIDES.two, false);
-  const user = normalizeUser(User.fromPartial({ spec: { name: "ci", role: UserRole.DEPLOYER, stacks: ["one"] } }));
+  const user = normalizeUser(
+    User.fromPartial({ id: "u1", spec: { name: "ci", role: UserRole.DEPLOYER, stacks: ["one"] } }),
+  );
+  cluster.commit((tx) => tx.users.create(user));
   const [deps, context] = [cluster.deps, { ...LOCAL, user }];
   const reads = scopedReads(cluster.control, deps, new Scope(cluster.view, user));
   const { operations: seen } = await reads.listOperations({}, context);
