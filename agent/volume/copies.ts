@@ -7,7 +7,7 @@ import { because } from "../../proto/base/reason.ts";
 import type { ActivateWork, RetireWork } from "../../proto/gen/volume-jobs.ts";
 import { isExternal, kindOf } from "./backends.ts";
 import type { VolumeCatalog } from "./catalog.ts";
-import { checkMountable, isActivated, isSpare, isSupersededIn, retiredCopy } from "./copy-rules.ts";
+import { checkMountable, isActivated, isSpare, isSupersededIn, retiredCopy, sealedCopy } from "./copy-rules.ts";
 import { checkOwnDisk } from "./own-disk.ts";
 import { type CopyState, type VolumeRecord, copyOf } from "./record.ts";
 import type { CompleteCopy, StagedCopies } from "./staging.ts";
@@ -134,17 +134,12 @@ export class LocalCopies implements VolumeCopies {
     const seal = async (): Promise<StoredVolume> => {
       const volume = this.find(name);
       const { record } = volume;
-      const copy = copyOf(record);
       checkCopyable(record);
-      if (copy.epoch !== epoch)
-        throw preconditionError(
-          `cannot move volume ${name}: its copy has epoch ${copy.epoch}, not ${epoch}; start the move again`,
-        );
-      if (copy.state === "sealed") return volume;
-      checkMountable(record);
+      const copy = sealedCopy(record, epoch);
+      if (copyOf(record).state === "sealed") return volume;
       // A container registers before it waits for the lock, so it is either seen here or sees the seal.
       this.#checkIdle({ name, verb: "move" });
-      return this.#catalog.save({ ...record, copy: { ...copy, state: "sealed" } });
+      return this.#catalog.save({ ...record, copy });
     };
     return this.#catalog.withLock(name, seal, signal);
   }
@@ -221,10 +216,7 @@ export class LocalCopies implements VolumeCopies {
     const retire = async (): Promise<void> => {
       const record = this.#catalog.get(name)?.record;
       if (record === undefined || copyOf(record).epoch >= work.epoch) return;
-      const { lineage } = copyOf(record);
       checkCopyable(record);
-      if (lineage !== "" && lineage !== work.lineage)
-        throw preconditionError(`cannot retire volume ${name}: the copy on this node is unrelated to the newer one`);
       const untouched = !work.diverged && (await isUntouched(this.find(name), this.#clock, signal));
       const volume = await this.#catalog.save({ ...record, copy: retiredCopy(record, work, untouched) });
       // Otherwise the last container's exit does this.

@@ -1,6 +1,6 @@
-// What the state of a copy allows: mounting, pruning, replacing and activating it.
+// What the state of a copy allows: mounting, pruning, sending, receiving, sealing, retiring and activating it.
 
-import { preconditionError } from "../../proto/base/errors.ts";
+import { type SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type { ActivateWork, RetireWork } from "../../proto/gen/volume-jobs.ts";
 import { VolumeDisk, VolumeDisk_State } from "../../proto/gen/volumes.ts";
 import { type CopyState, type VolumeRecord, copyOf } from "./record.ts";
@@ -52,8 +52,46 @@ export function isSupersededIn(record: VolumeRecord, lineage: string): boolean {
   return isSpare(record) && copy.diverged !== true && lineage !== "" && copy.lineage === lineage;
 }
 
+/** Throws FailedPrecondition unless this is the current copy that the receiver has requested. */
+export function checkSendable(
+  record: VolumeRecord,
+  wanted: { readonly epoch: number; readonly lineage: string | undefined },
+): void {
+  const { epoch, lineage } = copyOf(record);
+  const refuse = (reason: string): SwarmError => preconditionError(`cannot send volume ${record.name}: ${reason}`);
+  if (isSpare(record)) checkMountable(record);
+  if (lineage !== (wanted.lineage ?? lineage)) throw refuse("the copy on this node is unrelated to the requested one");
+  if (epoch !== wanted.epoch) throw refuse(`its copy has epoch ${epoch}, not ${wanted.epoch}`);
+}
+
+export function unrelatedText(name: string): string {
+  return `this node has an unrelated volume of that name; remove it there with "tsswarm volume rm --local ${name}"`;
+}
+
+/** Returns undefined if the data of the home may overwrite this copy. */
+export function whyNotReceivable(record: VolumeRecord, home: Pick<CopyState, "epoch" | "lineage">): string | undefined {
+  const { epoch, lineage, newerEpoch = 0 } = copyOf(record);
+  if (lineage !== home.lineage) return unrelatedText(record.name);
+  if (!isSpare(record)) return "the copy on this node has not been retired";
+  return Math.max(epoch, newerEpoch) > home.epoch ? `this node knows a newer epoch than ${home.epoch}` : undefined;
+}
+
+/** Throws FailedPrecondition unless the copy is the current one, with the epoch at which the move began. */
+export function sealedCopy(record: VolumeRecord, epoch: number): CopyState {
+  const copy = copyOf(record);
+  if (copy.epoch !== epoch)
+    throw preconditionError(
+      `cannot move volume ${record.name}: its copy has epoch ${copy.epoch}, not ${epoch}; start the move again`,
+    );
+  if (copy.state !== "sealed") checkMountable(record);
+  return { ...copy, state: "sealed" };
+}
+
+/** Throws FailedPrecondition if the copy belongs to another lineage. */
 export function retiredCopy(record: VolumeRecord, work: RetireWork, isUntouched: boolean): CopyState {
-  const { diverged = false, epoch, newerEpoch = 0, state } = copyOf(record);
+  const { diverged = false, epoch, lineage, newerEpoch = 0, state } = copyOf(record);
+  if (lineage !== "" && lineage !== work.lineage)
+    throw preconditionError(`cannot retire volume ${record.name}: the copy on this node is unrelated to the newer one`);
   const mayHaveWrites = state === "active" && !isUntouched;
   return {
     state: "retired",

@@ -7,6 +7,7 @@ import type { HostProbe } from "../../manager/mechanisms/dispatcher/liveness/hos
 import type { Source } from "../../manager/features/history/fetcher.ts";
 import { HistoryStore } from "../../manager/features/history/history-store.ts";
 import type { History } from "../../manager/features/history/types.ts";
+import { LeaderWatch } from "../../manager/app/leader/leader-watch.ts";
 import { LeaderServices } from "../../manager/app/leader/services.ts";
 import { RaftStorage } from "../../manager/persistence/replication/storage/raft-storage.ts";
 import { ReplicatedLog } from "../../manager/persistence/replication/replicated-log.ts";
@@ -355,6 +356,8 @@ export class Machine {
     const { clock } = process;
     const changed = new Notifier();
     log.subscribe(() => changed.raise());
+    const stallClock = new LeaderWatch({ clock, log, isServing: () => running.leading !== undefined });
+    void stallClock.run(stop);
     while (!stop.aborted) {
       const { role, term } = log.status();
       if (role === "leader") {
@@ -367,6 +370,7 @@ export class Machine {
           log,
           history,
           clock,
+          stallClock,
           random,
           logger,
           strict: true,

@@ -4,7 +4,7 @@ import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { type Reason, because } from "../../../proto/base/reason.ts";
 import type { CopyWork, ReplicateWork } from "../../../proto/gen/volume-jobs.ts";
 import { kindOf } from "../backends.ts";
-import { isSpare } from "../copy-rules.ts";
+import { isSpare, unrelatedText, whyNotReceivable } from "../copy-rules.ts";
 import { type VolumeRecord, copyOf } from "../record.ts";
 import type { JobRun, LockedVolume, StoredVolume } from "../types.ts";
 import { imageBytes } from "./image.ts";
@@ -129,13 +129,9 @@ function checkTarget({ epoch, hello, run }: Transfer, { running, volume }: Locke
   const refuse = (text: string, reason?: Reason): SwarmError =>
     new SwarmError("FailedPrecondition", `cannot receive volume ${name}: ${text}`, { reason });
   if (volume === undefined) throw refuse("it was removed from this node");
-  const copy = copyOf(volume.record);
-  if (kindOf(volume.record) !== "sized" || copy.lineage !== hello.lineage)
-    throw refuse(
-      `this node has an unrelated volume of that name; remove it there with "tsswarm volume rm --local ${name}"`,
-    );
-  if (!isSpare(volume.record)) throw refuse("the copy on this node has not been retired");
-  if (Math.max(copy.epoch, copy.newerEpoch ?? 0) > epoch) throw refuse(`this node knows a newer epoch than ${epoch}`);
+  if (kindOf(volume.record) !== "sized") throw refuse(unrelatedText(name));
+  const refusal = whyNotReceivable(volume.record, { epoch, lineage: hello.lineage });
+  if (refusal !== undefined) throw refuse(refusal);
   if (running.length > 0)
     throw refuse(`its outdated copy is in use by ${running.join(", ")}; stop that container`, because("volume-in-use"));
   return volume;

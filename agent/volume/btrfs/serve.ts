@@ -2,10 +2,10 @@
 
 import type { Duplex } from "node:stream";
 import { assert } from "../../../proto/base/assert.ts";
-import { type SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
 import { kindOf } from "../backends.ts";
-import { checkMountable, isSpare } from "../copy-rules.ts";
+import { checkSendable } from "../copy-rules.ts";
 import { type VolumeRecord, copyOf } from "../record.ts";
 import { spaceOf } from "./image.ts";
 import type { SizedVolumes } from "./sized-volumes.ts";
@@ -49,10 +49,7 @@ function checkSource(
   record: VolumeRecord,
   wanted: { readonly epoch: number; readonly lineage: string | undefined },
 ): void {
-  const { epoch, lineage } = copyOf(record);
-  const refuse = (reason: string): SwarmError => preconditionError(`cannot send volume ${record.name}: ${reason}`);
-  if (kindOf(record) !== "sized") throw refuse("it has no size on this node");
-  if (isSpare(record)) checkMountable(record);
-  if (lineage !== (wanted.lineage ?? lineage)) throw refuse("the copy on this node is unrelated to the requested one");
-  if (epoch !== wanted.epoch) throw refuse(`its copy has epoch ${epoch}, not ${wanted.epoch}`);
+  if (kindOf(record) !== "sized")
+    throw preconditionError(`cannot send volume ${record.name}: it has no size on this node`);
+  checkSendable(record, wanted);
 }

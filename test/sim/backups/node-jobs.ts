@@ -46,8 +46,7 @@ export class NodeJobs {
       this.#statuses.set(assigned, VolumeJobStatus.create({ state: State.RUNNING, doneBytes: 1 }));
       assigned.abort.signal.addEventListener("abort", () => this.#statuses.delete(assigned));
     }
-    const { staged } = this.copies;
-    for (const id of staged.keys()) if (!this.#assigned.stagedIds().includes(id)) staged.delete(id);
+    this.copies.disk.keepStaged(this.#assigned.stagedIds());
   }
 
   kill(): void {
@@ -62,7 +61,7 @@ export class NodeJobs {
       const { volume, work } = assigned.job;
       if (status.state !== State.RUNNING || work?.$case === "reserve" || work?.$case === "lease") continue;
       if (scheduler.nowMs < (this.#dueMs.get(assigned) ?? 0)) continue;
-      if (work?.$case === "convert" && work.value.final && this.copies.isInUse(volume)) continue;
+      if (this.copies.disk.isWaiting(assigned.job)) continue;
       if (mayFail && this.#random.float() > 0.1) continue;
       // A failed recovery would wait for the operator.
       const next = { ...status, ...this.#run(assigned, mayFail && volume !== LOST_VOLUME ? 0.1 : 0) };
@@ -96,7 +95,7 @@ export class NodeJobs {
   #run({ job, latest }: AssignedJob, failureRate: number): Partial<VolumeJobStatus> {
     const { work } = job;
     // Finding out whether a copy was installed writes nothing.
-    const writes = work?.$case !== "activate" || this.copies.staged.has(work.value.stagedId);
+    const writes = work?.$case !== "activate" || this.copies.disk.staged.has(work.value.stagedId);
     const failSometimes = (): void => {
       if (writes && this.#random.float() < failureRate) throw preconditionError("input/output error");
     };

@@ -52,7 +52,7 @@ export function moves({ fail, fork, nodes, trace, writes }: World): Feature {
     restProblem: (view) => {
       const active = view.volumeMoves.all().find(isMoveActive);
       if (active !== undefined) return `a move does not end: ${JSON.stringify(active)}`;
-      const [nodeId] = [...nodes].find(([, { copies }]) => copies.staged.size > 0) ?? [];
+      const [nodeId] = [...nodes].find(([, { copies }]) => copies.disk.staged.size > 0) ?? [];
       return nodeId === undefined ? VOLUMES.map(leftover).find(Boolean) : `a staged copy is left on ${nodeId}`;
     },
     situations: () => writes.situations,

@@ -4,7 +4,6 @@
 import assert from "node:assert/strict";
 import { failoverVolume } from "../../../manager/lifecycle/volumes/failover/failover.ts";
 import { useVolume } from "../../../manager/lifecycle/volumes/use.ts";
-import { WITHDRAWN } from "../../../manager/mechanisms/volumes/epochs/withdraw.ts";
 import { endReport, storeReports, withAbsent } from "../../../manager/mechanisms/volumes/reports.ts";
 import { NodeStatus_State, VolumeSupport } from "../../../proto/gen/objects.ts";
 import type { Mount, VolumePolicy } from "../../../proto/gen/specs.ts";
@@ -13,7 +12,7 @@ import {
   FailoverVolumeRequest,
   type FailoverVolumeResponse,
   UseVolumeRequest,
-  VolumeDisk,
+  type VolumeDisk,
   VolumeDisk_State,
   type VolumeHomeResponse,
 } from "../../../proto/gen/volumes.ts";
@@ -21,20 +20,17 @@ import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { isFinished } from "../../../proto/model/volume/jobs.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
-import { sizedOptions, sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
-import { mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
+import { ClusterDisks, errorOf } from "../volumes/cluster-disks.ts";
 import { VolumeCluster, local } from "./volume-cluster.ts";
-import { CANCELLED_PROMOTION } from "../../../proto/model/volume/epoch.ts";
 
-const { ACTIVE, REPLICA, RETIRED } = VolumeDisk_State;
+const { ACTIVE, REPLICA } = VolumeDisk_State;
 const ROUNDS_MAX = 500;
 
 export const replicated = (source: string, options: Readonly<Record<string, string>> = {}): Mount =>
   local(source, { volumeOptions: { size: "1G", replicas: "2", ...options } });
 
 export class EpochCluster extends VolumeCluster {
-  /** By "<node>.<name>". */
-  readonly disks: Map<string, VolumeDisk> = new Map();
+  readonly disks: ClusterDisks = new ClusterDisks(this);
   /** The stack label that nodes report for each volume name. Without one, they behave like 0.3.0. */
   readonly stacks: Map<string, string> = new Map();
   /** The error with which each node fails its jobs. */
@@ -42,7 +38,7 @@ export class EpochCluster extends VolumeCluster {
   /** Nodes that neither run jobs nor report volumes. */
   readonly silent: Set<string> = new Set();
   /** The copies, as "<node>.<name>", on which a standalone container runs. */
-  readonly containers: Set<string> = new Set();
+  readonly containers: Set<string> = this.disks.containers;
 
   constructor(policy?: VolumePolicy) {
     super(policy);
@@ -55,7 +51,7 @@ export class EpochCluster extends VolumeCluster {
   }
 
   setDisk(id: string, disk: Partial<VolumeDisk>): void {
-    this.disks.set(id, { ...(this.disks.get(id) ?? VolumeDisk.create()), ...disk });
+    this.disks.set(id, disk);
   }
 
   /** Describes each copy on the nodes' disks, such as "a: active". */
@@ -92,13 +88,14 @@ export class EpochCluster extends VolumeCluster {
   override step(): boolean {
     const before = this.view.version;
     super.step();
+    this.disks.dropStaged((id) => this.#works(id));
     for (const job of this.view.volumeJobs.all()) if (this.#works(job.nodeId) && !isFinished(job)) this.#runJob(job);
     for (const { id } of this.view.nodes.all()) if (this.#works(id)) this.reportVolumes(id);
     return this.view.version !== before;
   }
 
   override report(task: NormalizedTask, state: TaskState, error?: string): void {
-    if (state === TaskState.STARTING) for (const mount of task.spec.container.mounts) this.#mount(task, mount);
+    if (state === TaskState.STARTING) for (const mount of task.spec.container.mounts) this.disks.mount(task, mount);
     super.report(task, state, error);
   }
 
@@ -129,13 +126,8 @@ export class EpochCluster extends VolumeCluster {
     return this.view.nodes.get(nodeId)?.status.state === NodeStatus_State.READY && !this.silent.has(nodeId);
   }
 
-  #mount(task: NormalizedTask, mount: Mount): void {
-    const id = `${task.nodeId}.${mountSourceForSlot(mount, task)}`;
-    if (!this.disks.has(id)) this.setDisk(id, { ...sizedOptionsOf(mount) });
-    assert.equal(this.disks.get(id)?.state, ACTIVE, `a task starts on ${id}`);
-  }
-
   #runJob(job: NormalizedVolumeJob): void {
+    if (this.disks.on(job.nodeId).isWaiting(job)) return;
     const error = this.broken.get(job.nodeId) ?? this.#attempt(job);
     const { FAILED, RUNNING, SUCCEEDED } = VolumeJobStatus_State;
     const isReserved = job.work?.$case === "reserve" && error === "";
@@ -148,42 +140,26 @@ export class EpochCluster extends VolumeCluster {
     );
   }
 
-  /** Returns the error, or "". */
-  #attempt({ nodeId, peerNodeId, volume, work }: NormalizedVolumeJob): string {
+  /** Returns the error, or "". It fails the test for jobs that the leader must never create. */
+  #attempt(job: NormalizedVolumeJob): string {
+    const { nodeId, peerNodeId, volume, work } = job;
     const id = `${nodeId}.${volume}`;
-    const disk = this.disks.get(id);
+    const before = this.disks.get(id);
     if (work?.$case === "reserve" && this.containers.has(id)) return "a container uses the volume";
-    if (work?.$case === "remove") {
-      if (this.containers.has(id)) return "a container uses the volume";
-      this.disks.delete(id);
+    if (work?.$case === "replicate") {
+      const isServed = this.#works(peerNodeId) && this.disks.get(`${peerNodeId}.${volume}`)?.epoch === work.value.epoch;
+      if (!isServed) return "the home does not respond";
+      // The leader cannot know of a copy that a new node has yet to report, and the node then rejects the job.
+      const isNew = job.status.state === VolumeJobStatus_State.PENDING;
+      if (isNew && this.view.volumes.get(id) !== undefined)
+        assert.notEqual(before?.state, ACTIVE, `a replica overwrites ${id}`);
+    } else if (work?.$case === "retire" && before !== undefined && before.epoch < work.value.epoch)
+      assert.ok(["", work.value.lineage].includes(before.lineage), `${id} is retired within its lineage`);
+    const error = errorOf(() => this.disks.on(nodeId).run(job));
+    if (work?.$case === "remove" && error === "") {
       const report = { name: volume, removed: true, present: false, hasData: false, shared: false };
       this.commit((tx) => storeReports(tx, nodeId, [report]));
-    } else if (work?.$case === "resize")
-      this.setDisk(id, { capacityBytes: Math.max(disk?.capacityBytes ?? 0, work.value.capacityBytes) });
-    else if (work?.$case === "convert" && work.value.final) this.setDisk(id, { ...sizedOptions(work.value.options) });
-    else if (work?.$case === "activate") {
-      const { epoch, lineage, stagedId } = work.value;
-      if ([WITHDRAWN, CANCELLED_PROMOTION].includes(stagedId))
-        return disk?.epoch === epoch ? "" : "the received copy is missing";
-      if (stagedId !== "" && this.containers.has(id)) return "a container uses the volume";
-      if (disk === undefined && stagedId === "") return "the volume is missing";
-      // A staged copy has the size of the one that it continues.
-      const sizes = this.view.volumes
-        .byName(volume)
-        .map(({ disk: other }) => (other?.lineage === lineage ? other.capacityBytes : 0));
-      const size = disk === undefined && { capacityBytes: Math.max(0, ...sizes) };
-      if ((disk?.epoch ?? 0) < epoch) this.setDisk(id, { ...size, state: ACTIVE, lineage, epoch, replicatedAtMs: 0 });
-    } else if (work?.$case === "retire") {
-      const { diverged, epoch, lineage } = work.value;
-      if (disk === undefined || disk.epoch >= epoch) return "";
-      assert.ok(["", lineage].includes(disk.lineage), `${id} is retired within its lineage`);
-      this.setDisk(id, { state: RETIRED, lineage, diverged: diverged || disk.state === ACTIVE });
-    } else if (work?.$case === "replicate") {
-      const source = this.disks.get(`${peerNodeId}.${volume}`);
-      if (!this.#works(peerNodeId) || source?.epoch !== work.value.epoch) return "the home does not respond";
-      assert.notEqual(disk?.state, ACTIVE, `a replica overwrites ${id}`);
-      this.setDisk(id, { ...source, state: REPLICA, replicatedAtMs: this.nowMs });
     }
-    return "";
+    return error;
   }
 }

@@ -5,41 +5,29 @@ import assert from "node:assert/strict";
 import { cancelVolumeMove, startMove } from "../../../manager/lifecycle/volumes/move.ts";
 import { storeReports } from "../../../manager/mechanisms/volumes/reports.ts";
 import { defined } from "../../../proto/base/assert.ts";
+import { equalValues } from "../../../proto/base/equal.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeSpec_Availability, type VolumePolicy } from "../../../proto/gen/specs.ts";
 import { VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
-import { VolumeDisk, VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import { type VolumeDisk, VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import { VERSION } from "../../../proto/model/levels.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, isTerminal } from "../../../proto/model/task/state.ts";
-import { isFinished, stagedIdOf } from "../../../proto/model/volume/jobs.ts";
+import { isFinished } from "../../../proto/model/volume/jobs.ts";
 import { isPlaceholder } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeJob, NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
-import { sizedOptions } from "../../../proto/model/volume/sized.ts";
-import { mountedBy } from "../../../proto/model/volume/storage.ts";
+import { mountSourceForSlot, mountedBy } from "../../../proto/model/volume/storage.ts";
+import { ClusterDisks, errorOf, hasContainer } from "../volumes/cluster-disks.ts";
 import { VolumeCluster } from "./volume-cluster.ts";
 
-const { ACTIVE, RETIRED, SEALED } = VolumeDisk_State;
-
-interface Disk {
-  readonly state: VolumeDisk_State;
-  readonly lineage: string;
-  readonly epoch: number;
-  /** The number of the last write that it contains. */
-  readonly written: number;
-  readonly capacityBytes?: number;
-}
-
 export class MoveCluster extends VolumeCluster {
-  /** Keyed by "<node>.<volume>". */
-  readonly disks: Map<string, Disk> = new Map();
+  readonly disks: ClusterDisks = new ClusterDisks(this);
   /** Return an error to fail the job, or "hang" to leave it unfinished. */
   jobFate: (job: NormalizedVolumeJob) => string | undefined = () => undefined;
-  /** The number of the last write to each volume. */
-  readonly #written = new Map<string, number>();
-  /** The last write in each staged copy, keyed by "<node>.<volume>.<staged ID>". */
-  readonly #staged = new Map<string, number>();
+  /** The last write to each volume. */
+  readonly #lastWrites = new Map<string, string>();
+  #writes = 0;
   #moves = 0;
 
   constructor(policy?: VolumePolicy) {
@@ -76,20 +64,20 @@ export class MoveCluster extends VolumeCluster {
     assert.fail(`the move does not reach phase ${phase}: ${JSON.stringify(this.moveOf(id))}`);
   }
 
-  /** Creates a volume with data on the node. */
-  addDisk(name: string, nodeId: string, { epoch = 0, lineage = "" }: Partial<Disk> = {}): void {
-    this.#put(`${nodeId}.${name}`, { state: ACTIVE, lineage, epoch, written: this.#written.get(name) ?? 0 });
+  /** Creates a volume with data on the node. One with an epoch was installed by a move, and has not been mounted. */
+  addDisk(name: string, nodeId: string, { epoch = 0, lineage = "" }: Partial<VolumeDisk> = {}): void {
+    const disk = this.disks.on(nodeId);
+    const copy = { state: "active", lineage, epoch, unusedSinceMs: epoch > 0 ? this.nowMs : undefined } as const;
+    const lastWrite = this.#lastWrites.get(name) ?? "";
+    disk.copies.set(name, { ...disk.newCopy({ name, options: {}, dataId: name }), copy, lastWrite });
+    this.#report(nodeId, name);
   }
 
   override step(): boolean {
     const moved = super.step();
     for (const task of this.view.tasks.all()) if (this.#isUp(task.nodeId)) this.#use(task);
     const jobs = this.view.volumeJobs.all();
-    const named = jobs.map(({ nodeId, volume, work }) => {
-      const stagedId = stagedIdOf({ work });
-      return `${nodeId}.${volume}.${stagedId}`;
-    });
-    for (const key of this.#staged.keys()) if (!named.includes(key)) this.#staged.delete(key);
+    this.disks.dropStaged(() => true);
     const ready = jobs.filter(
       (job) => !isFinished(job) && this.#isUp(job.nodeId) && this.#isUp(job.peerNodeId || job.nodeId),
     );
@@ -103,16 +91,23 @@ export class MoveCluster extends VolumeCluster {
   #use(task: NormalizedTask): void {
     if (isPlaceholder(task)) assert.ok(task.status.state <= TaskState.READY || isTerminal(task.status.state));
     if (!hasContainer(task)) return;
-    for (const name of mountedBy(task)) {
+    const { mounts } = task.spec.container;
+    for (const mount of mounts) {
+      const name = mountSourceForSlot(mount, task);
+      if (!mountedBy(task).includes(name)) continue;
       const key = `${task.nodeId}.${name}`;
-      if (!this.disks.has(key)) this.#put(key, { state: ACTIVE, lineage: "", epoch: 0, written: 0 });
-      const disk = defined(this.disks.get(key), key);
-      assert.equal(disk.state, ACTIVE, `${task.serviceName} mounts ${key}, which is active`);
-      assert.equal(disk.written, this.#written.get(name) ?? 0, `${task.serviceName} has the newest data in ${key}`);
-      if (task.status.state !== TaskState.RUNNING || task.spec.container.mounts.every(({ readOnly }) => readOnly))
-        continue;
-      this.#written.set(name, disk.written + 1);
-      this.disks.set(key, { ...disk, written: disk.written + 1 });
+      const isNew = !this.disks.has(key);
+      const copy = this.disks.mount(task, mount);
+      if (isNew) this.#report(task.nodeId, name);
+      assert.equal(
+        copy.lastWrite,
+        this.#lastWrites.get(name) ?? "",
+        `${task.serviceName} has the newest data in ${key}`,
+      );
+      if (task.status.state !== TaskState.RUNNING || mounts.every(({ readOnly }) => readOnly)) continue;
+      const write = `write ${(this.#writes += 1)}`;
+      this.#lastWrites.set(name, write);
+      this.disks.on(task.nodeId).use(copy, write);
     }
   }
 
@@ -128,53 +123,42 @@ export class MoveCluster extends VolumeCluster {
     return true;
   }
 
-  #begin({ peerNodeId, volume, work }: NormalizedVolumeJob): string | undefined {
+  /** A final copy seals its source as it begins. */
+  #begin(job: NormalizedVolumeJob): string | undefined {
+    const { nodeId, peerNodeId, volume, work } = job;
     if (work?.$case !== "copy") return undefined;
-    const key = `${peerNodeId}.${volume}`;
-    const disk = this.disks.get(key);
-    if (disk?.epoch !== work.value.epoch) return "the copy has another epoch";
-    if (!work.value.final) return undefined;
-    const users = this.view.tasks
-      .byNode(peerNodeId)
-      .filter((task) => hasContainer(task) && mountedBy(task).includes(volume));
-    assert.deepEqual(users, [], "the final copy begins after every task has exited");
-    this.#put(key, { ...disk, state: SEALED });
-    return undefined;
+    if (work.value.final)
+      assert.deepEqual(this.disks.usersOf(peerNodeId, volume), [], "the final copy begins after every task has exited");
+    return this.#change(peerNodeId, volume, () => this.disks.on(nodeId).pull(job, work.value));
   }
 
-  #finish({ nodeId, peerNodeId, volume, work }: NormalizedVolumeJob): string | undefined {
-    const key = `${nodeId}.${volume}`;
-    const disk = this.disks.get(key);
-    if (work?.$case === "convert" && work.value.final) {
-      if (this.view.tasks.byNode(nodeId).some((task) => hasContainer(task) && mountedBy(task).includes(volume)))
-        return "hang";
-      const { capacityBytes } = defined(sizedOptions(work.value.options), "the size");
-      this.#put(key, { ...defined(disk, key), capacityBytes });
-    } else if (work?.$case === "copy")
-      this.#staged.set(`${key}.${work.value.stagedId}`, this.disks.get(`${peerNodeId}.${volume}`)?.written ?? -1);
-    else if (work?.$case === "activate") {
-      const { epoch, lineage, stagedId } = work.value;
-      const written = stagedId === "" ? disk?.written : this.#staged.get(`${key}.${stagedId}`);
-      this.#put(key, { state: ACTIVE, lineage, epoch, written: defined(written, `the data to activate in ${key}`) });
-    } else if (work?.$case === "retire" && disk !== undefined && disk.epoch < work.value.epoch)
-      this.#put(key, { ...disk, state: RETIRED, lineage: work.value.lineage });
-    return undefined;
+  #finish(job: NormalizedVolumeJob): string | undefined {
+    const disk = this.disks.on(job.nodeId);
+    return disk.isWaiting(job) ? "hang" : this.#change(job.nodeId, job.volume, () => disk.run(job));
   }
 
-  #put(key: string, disk: Disk): void {
-    this.disks.set(key, disk);
-    const [nodeId = "", name = ""] = key.split(".");
-    const { capacityBytes = 0, epoch, lineage, state } = disk;
-    const isPlain = epoch === 0 && state === ACTIVE && capacityBytes === 0;
-    const reported = isPlain ? undefined : VolumeDisk.create({ state, lineage, epoch, capacityBytes });
-    const report = { name, removed: false, present: true, hasData: true, shared: false, disk: reported };
+  /** Reports the copy if `work` changes it. Returns the error, if any. */
+  #change(nodeId: string, name: string, work: () => unknown): string | undefined {
+    const before = this.disks.get(`${nodeId}.${name}`);
+    const error = errorOf(work);
+    if (!equalValues(before, this.disks.get(`${nodeId}.${name}`))) this.#report(nodeId, name);
+    return error || undefined;
+  }
+
+  #report(nodeId: string, name: string): void {
+    const disk = this.disks.get(`${nodeId}.${name}`);
+    const present = disk !== undefined;
+    const isPlain = disk?.epoch === 0 && disk.state === VolumeDisk_State.ACTIVE && disk.capacityBytes === 0;
+    const report = {
+      name,
+      removed: !present,
+      present,
+      hasData: present,
+      shared: false,
+      disk: isPlain ? undefined : disk,
+    };
     this.commit((tx) => storeReports(tx, nodeId, [report]));
   }
-}
-
-/** A prepared task already holds its volumes. */
-function hasContainer(task: NormalizedTask): boolean {
-  return !isPlaceholder(task) && task.status.state >= TaskState.READY && !isTerminal(task.status.state);
 }
 
 export const { COMPLETE, COPYING, FAILED, FINISHING, PREPARING, STARTING, STOPPING } = VolumeMove_Phase;

@@ -34,6 +34,7 @@ function stopped(policy?: VolumePolicy): EpochCluster {
 }
 
 function restoreOn(cluster: EpochCluster, nodeId: string, options: Partial<ActivateOptions> = {}): void {
+  cluster.disks.stage(`${nodeId}.data`, "staged");
   cluster.commit((tx) => {
     const node = tx.nodes.get(nodeId);
     assert.ok(node);

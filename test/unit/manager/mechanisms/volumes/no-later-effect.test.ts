@@ -15,6 +15,7 @@ import type { NormalizedServiceSpec } from "../../../../../proto/model/objects.t
 import { DeploymentState, STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { stackMessages } from "../../../../../proto/rpc/stack-messages.ts";
+import { isFinished } from "../../../../../proto/model/volume/jobs.ts";
 import { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
 import { replicated } from "../../../../support/clusters/epoch-cluster.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
@@ -348,8 +349,10 @@ for (const operation of ["failover data --force", "move data host-b"])
     await cluster.ok(`${operation} --detach`);
     const finish = async (kind: string): Promise<void> => {
       const done = { state: VolumeJobStatus_State.SUCCEEDED, changedAtMs: cluster.nowMs };
-      for (const job of cluster.view.volumeJobs.all().filter(({ work }) => work?.$case === kind))
+      for (const job of cluster.view.volumeJobs.all().filter(({ work }) => work?.$case === kind)) {
+        if (!isFinished(job)) cluster.disks.on(job.nodeId).run(job);
         cluster.commit((tx) => tx.volumeJobs.update({ ...job, status: { ...job.status, ...done } }));
+      }
       await cluster.pass();
     };
     for (const kind of ["copy", "copy"]) await finish(kind);

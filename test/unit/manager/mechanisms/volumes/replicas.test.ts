@@ -292,6 +292,7 @@ test("replicas follow a move to their own node", () => {
   assert.deepEqual([desiredWith(VolumeMove_Phase.PREPARING), desiredWith(VolumeMove_Phase.COPYING)], [["b"], []]);
   const [target] = cluster.view.volumes.byNode("b");
   assert.ok(target);
+  cluster.disks.stage("b.data", move.id);
   cluster.commit((tx) => activateCopy(tx, target, { services: ["db"], stagedId: move.id, now: tx.atMs }));
   cluster.settle(10_000);
   assert.deepEqual(

@@ -17,6 +17,7 @@ test("a restore is not installed before the node with the newer copy has confirm
     cluster.commit((tx) => {
       for (const job of tx.volumeJobs.byOwner(id).filter(({ nodeId }) => nodeId === "a")) {
         const done = job.work?.$case === "reserve" ? { doneBytes: 1 } : { state: VolumeJobStatus_State.SUCCEEDED };
+        cluster.disks.on("a").run(job);
         tx.volumeJobs.update({ ...job, status: { ...job.status, ...done } });
       }
       const disk = tx.volumes.get("a.data")?.disk ?? assert.fail();

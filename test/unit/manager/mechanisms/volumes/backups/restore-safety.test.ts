@@ -37,6 +37,7 @@ async function download(cluster: BackupCluster, volume: string, outcome: State =
   for (const job of cluster.view.volumeJobs.byVolume(volume)) {
     if (job.work?.$case === "backup") continue;
     const state = job.work?.$case === "reserve" ? State.RUNNING : outcome;
+    if (state === State.SUCCEEDED) cluster.disks.on(job.nodeId).run(job);
     const status = { ...job.status, state, doneBytes: 1, changedAtMs: cluster.nowMs };
     cluster.commit((tx) => tx.volumeJobs.update({ ...job, status }));
   }

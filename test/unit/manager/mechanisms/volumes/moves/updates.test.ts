@@ -112,7 +112,7 @@ test("an update pauses at its deadline if the task cannot return, and the old ve
       cluster.lose("a");
       rest(cluster);
       cluster.nowMs += 599_000;
-      cluster.newLeader();
+      cluster.newLeader(cluster.stallClock);
       rest(cluster);
       assert.ok(!isPaused(cluster.service("db").updateStatus));
       cluster.nowMs += 1_000;

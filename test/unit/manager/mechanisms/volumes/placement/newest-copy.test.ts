@@ -33,6 +33,10 @@ function settle(cluster: EpochCluster): void {
 
 /** What a move, a failover and a volume restore all end with. */
 function activate(cluster: EpochCluster, nodeId: string): void {
+  cluster.disks.stage(`${nodeId}.data`, "staged");
+  // A node would not replace a copy that is in use, or has data of its own.
+  for (const task of cluster.disks.usersOf(nodeId, "data")) cluster.report(task, TaskState.FAILED);
+  cluster.disks.delete(`${nodeId}.data`);
   cluster.commit((tx) => {
     const copy = copyOn(tx, defined(tx.nodes.get(nodeId), nodeId), "data");
     activateCopy(tx, copy, { services: ["db"], now: tx.atMs, stagedId: "staged" });
