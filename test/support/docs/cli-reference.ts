@@ -110,7 +110,7 @@ function details(
   earlier: readonly Command[] = [],
   common: ReadonlySet<string> = new Set(),
 ): readonly string[] {
-  const aliases = aliasesOf(command).filter((alias) => alias !== pathOf(command));
+  const aliases = otherNames(command);
   const args = command.registeredArguments.filter(({ description }) => description !== "");
   const inIndex = visibleOptions(command).filter((option) => common.has(optionItem(option)));
   const rest = visibleOptions(command).filter((option) => !inIndex.includes(option));
@@ -129,6 +129,14 @@ function details(
     ...subcommands(command),
     ...examples(command),
   ];
+}
+
+/** An alias in the command's own group is given without the group: `list` for `tsswarm service ls`. */
+function otherNames(command: Command): readonly string[] {
+  const group = command.parent === null ? "" : `${pathOf(command.parent)} `;
+  return aliasesOf(command)
+    .filter((alias) => alias !== pathOf(command))
+    .map((alias) => (alias.startsWith(group) ? alias.slice(group.length) : alias));
 }
 
 function examples(command: Command): readonly string[] {
