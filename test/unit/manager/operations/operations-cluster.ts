@@ -65,7 +65,7 @@ export class OperationsCluster extends BackupCluster {
   /** `plain` lists the sides whose volume has no size. Each volume has a backup. */
   static async start(plain: readonly Side[] = []): Promise<OperationsCluster> {
     const cluster = new OperationsCluster();
-    for (const id of [..."defgh", ...MANAGERS]) cluster.addNode(id);
+    for (const id of ["d", "e", "f", "g", "h", ...MANAGERS]) cluster.addNode(id);
     for (const { id } of cluster.view.nodes.all()) cluster.#equip(id);
     const root = { caCertPem: Buffer.from(ROOT.certPem), caKeyPem: Buffer.from(ROOT.keyPem), caDigest: ROOT.caDigest };
     cluster.patch({ rootCa: { ...theCluster(cluster.view).rootCa, ...root } });

@@ -93,15 +93,17 @@ export const STARTS: Readonly<Record<OperationKind, Start>> = {
   conversion: sizing("convert"),
   // These two are part of a restored cluster's first state.
   "cluster-restore": {
-    request: async (cluster) => {
+    request: (cluster) => {
       cluster.lose("m3");
       cluster.patch({ restore: RestoreHold.create({ restoredAtMs: cluster.nowMs, unreportedNodeIds: ["m3"] }) });
+      return Promise.resolve();
     },
   },
   recovery: {
-    request: async (cluster) => {
+    request: (cluster) => {
       const volumes = [{ name: "lost", hostname: "absent", backup: { id: "1", destination: "disk" } }];
       cluster.patch({ recovery: Recovery.fromPartial({ startedAtMs: cluster.nowMs, volumes }) });
+      return Promise.resolve();
     },
   },
   "ca-rotation": {
