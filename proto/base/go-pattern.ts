@@ -4,11 +4,16 @@
 import type { RE2JS } from "re2js";
 import { loadRe2 } from "./on-demand.cjs";
 
-const INSTRUCTIONS_MAX = 100_000;
 /** Instructions times characters. The worst case takes about a second. */
 const STEPS_MAX = 15_000_000;
+/** Compiling one instruction takes about as long as this many steps. */
+const STEPS_PER_INSTRUCTION = 150;
+/** A class such as \pL is one instruction, but the compiler sorts its hundreds of ranges. */
+const UNICODE_CLASS_INSTRUCTIONS = 200;
 /** Go rejects a larger count, also as the product of nested counts. */
 const REPEATS_MAX = 1_000;
+/** A count such as {2,5}. After a group or an empty \Q\E, it may repeat more than one character. */
+const COUNT = /(?<group>\)|\\E)?\{(?:\d+,)?(?<count>\d+),?\}/g;
 const SPECIAL = /[\\.+*?()|[\]{}^$]/;
 
 /** The texts that equal or match one of the patterns; undefined if that is too much work. An invalid pattern only matches itself. */
@@ -20,7 +25,7 @@ export function matchingTexts(
   // Most patterns are plain names, which need no library.
   const plain = patterns.filter((pattern) => !SPECIAL.test(pattern));
   const others = patterns.filter((pattern) => SPECIAL.test(pattern));
-  if (sum(others.map(instructionsAtMost)) > INSTRUCTIONS_MAX) return undefined;
+  if (sum(others.map(estimatedInstructions)) * STEPS_PER_INSTRUCTION > stepsMax) return undefined;
   const compiled = others.flatMap((pattern) => compile(pattern) ?? []);
   const steps = sum(compiled.map((each) => each.programSize())) * sum(texts.map(({ length }) => length));
   if (steps > stepsMax) return undefined;
@@ -35,10 +40,15 @@ export function isValidPattern(pattern: string): boolean {
 }
 
 /** Estimates the size without compiling, which unrolls each counted repetition such as {1000}. */
-function instructionsAtMost(pattern: string): number {
-  const counts = Array.from(pattern.matchAll(/\{(?:\d+,)?(\d+),?\}/g), ([, count]) => Math.max(1, Number(count)));
-  const repeats = counts.reduce((product, count) => product * count, 1);
-  return pattern.length * Math.min(repeats, REPEATS_MAX);
+function estimatedInstructions(pattern: string): number {
+  let [size, groupRepeats] = [pattern.length, 1];
+  for (const { groups } of pattern.matchAll(COUNT)) {
+    const count = Math.min(Math.max(1, Number(groups?.["count"])), REPEATS_MAX);
+    if (groups?.["group"] === undefined) size += count;
+    else groupRepeats = Math.min(groupRepeats * count, REPEATS_MAX);
+  }
+  const unicodeClasses = pattern.match(/\\p/gi)?.length ?? 0;
+  return size * groupRepeats + unicodeClasses * UNICODE_CLASS_INSTRUCTIONS;
 }
 
 function sum(numbers: readonly number[]): number {

@@ -9,6 +9,8 @@ import type { Scope } from "./types.ts";
 const ADDED_MAX = 262_144;
 /** This many pattern comparisons count as one added character. */
 const COMPARISONS_PER_CHARACTER = 8;
+/** What compiling a pattern costs, in comparisons. It is paid even for an empty value. */
+const COMPILE_COST = { fixed: 256, perCharacter: 16 };
 const DEPTH_MAX = 50;
 const NAME = /\p{Nd}+|[@*#?$!-]|[\p{L}\p{Nd}_]+/uy;
 const SIGN = /##?|%%?|\/\/?|:?./suy;
@@ -124,6 +126,7 @@ class Expansion {
     const pattern = this.#operand(replaces ? "/" : "}", true);
     this.#add((pattern.length * value.length) / COMPARISONS_PER_CHARACTER);
     this.#scope.spend?.((pattern.length + 1) * value.length);
+    this.#scope.spend?.(COMPILE_COST.fixed + pattern.length * COMPILE_COST.perCharacter);
     if (!replaces) return trimmed({ value, pattern }, sign);
     const replacement = this.#operand("}", true);
     const parts = aroundMatches({ value, pattern }, sign === "//");

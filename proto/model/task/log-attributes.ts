@@ -11,7 +11,7 @@ type Warn = (warning: string) => void;
 export const ATTRIBUTE_OPTIONS: readonly string[] = ["tag", "labels", "labels-regex", "env", "env-regex"];
 const TAG_LENGTH_MAX = 1_024;
 const TAG_STEPS_MAX = 10_000;
-/** Matching blocks the daemon at every start of a container. */
+/** Compiling blocks the leader when it checks a service, and matching blocks a node at every start of a container. */
 const MATCH_STEPS_MAX = 1_500_000;
 const TOO_COMPLEX = "the pattern is too complex: shorten it, or use smaller counts in {}";
 
@@ -112,6 +112,6 @@ function renderTag(tag: string, container: LoggedContainer): string {
 }
 
 function checkPattern(pattern: string): void {
-  if (matchingTexts([], [pattern]) === undefined) throw invalid(TOO_COMPLEX);
+  if (matchingTexts([], [pattern], MATCH_STEPS_MAX) === undefined) throw invalid(TOO_COMPLEX);
   if (!isValidPattern(pattern)) throw invalid("invalid or unsupported regular expression");
 }

@@ -42,3 +42,10 @@ test("random patterns trim and replace as in bash", () => {
   for (const [at, { value, text }] of cases.entries())
     assert.equal(expandWord(text, scope(value)), wanted[at], `${value} ${text}`);
 });
+
+test("compiling a pattern counts against the budget, even if the value is empty", () => {
+  const expand = (v: string, text: string): string => createExpander(scope(v), new Budget()).one(text);
+  assert.equal(expand("?".repeat(1_000), "${u#$v}"), "");
+  assert.throws(() => expand("?".repeat(200_000), "${u#$v}"), /too large/);
+  assert.throws(() => expand("", "${v#a}".repeat(10_000)), /too large/);
+});

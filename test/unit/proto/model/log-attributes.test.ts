@@ -51,3 +51,13 @@ test("a small pattern is ignored if the labels are too long for it", () => {
   );
   assert.match(warnings.join(), /too complex/);
 });
+
+test("a pattern that is slow to compile is ignored, and one with many small counts is not", () => {
+  for (const pattern of ["\\pL".repeat(300), ".".repeat(20_000), "(abcdefghij){1000}", "(abcdefghij)\\Q\\E{1000}"])
+    assert.match(warningOf({ "env-regex": pattern }), /too complex/, pattern.slice(0, 30));
+  const uuid = "[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}";
+  const options = { "labels-regex": `^${uuid}$|^tenant\\.${uuid}$|^(\\pL{1,63}\\.){3}id$` };
+  const labels = { "tenant.01234567-89ab-cdef-0123-456789abcdef": "a", "a.b.c.id": "b" };
+  assert.equal(warningOf(options), "");
+  assert.deepEqual(logAttributes(options, { labels: { ...labels, other: "c" }, env: [] }), labels);
+});
