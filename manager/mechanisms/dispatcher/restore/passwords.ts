@@ -54,8 +54,9 @@ function mayChange(view: ReadTx, file: NormalizedFile, reported: ReportedPasswor
   // A report that matches an earlier version of the secret is outdated, unless the router's protection changed after
   // the current version was made. A user has then returned to that content, as by removing the user who was added last.
   const isLater = reported.changedAtMs > (current?.meta.createdAtMs ?? 0);
-  if (versions.some((each) => textOf(each) === reported.htpasswd && (each.id === current?.id || !isLater)))
-    return false;
+  // A router may have received the file with its byte order mark, so both texts are decoded alike.
+  const text = decodeLeniently(Buffer.from(reported.htpasswd));
+  if (versions.some((each) => textOf(each) === text && (each.id === current?.id || !isLater))) return false;
   // A report must not turn another secret, such as a certificate, into a password file.
   if (!versions.some((each) => each.data.length === 0 || usersIn(textOf(each)).size > 0)) return false;
   if (mode === "replace" || reported.isNamed) return true;

@@ -269,6 +269,14 @@ test("a removed user stays out if the file is then an earlier version, or if tas
   }
 });
 
+test("a byte order mark does not hide that a report has an outdated password", async (t) => {
+  const old = `\uFEFF${passwordFile("old")}`;
+  const prepare = (store: Store) => store.update((tx) => addVersion(tx, "secret", users(passwordFile("new"))));
+  const { passwords, report } = await restored(t, { routes: [LOCKED], passwords: old, prepare });
+  await report("a", { ...served([LOCKED], old), changedAtMs: JUST_BEFORE_MS });
+  assert.equal(passwords(), passwordFile("new"));
+});
+
 test("a report adds a bounded number of routes, which differ from the backup's only in their protection", async (t) => {
   const { report, routes } = await restored(t, { routes: [OPEN] });
   const paths = Array.from({ length: 100 }, (_, at) => `a.test/p${at}:80,tls=none,allow=10.0.0.0/8`);
