@@ -34,11 +34,15 @@ const rejectedIfShared = cells({ verdict: "rejected", ifShared: true });
 const rejectedIfSharedAndActive = cells({ verdict: "rejected", ifShared: true, ifActive: true });
 const yields = cells({ verdict: "yields" });
 const yieldsIfShared = cells({ verdict: "yields", ifShared: true });
+const yieldsIfSharedAndActive = cells({ verdict: "yields", ifShared: true, ifActive: true });
 
 const SERVICES = ["deploy", "update", "drain"] as const;
 /** These copy a volume's data, and then make the new copy the current one. */
 const COPYING = ["move", "restore", "conversion"] as const;
-/** These have chosen the current copy, and wait for its node to confirm that. The node may never do so. */
+/**
+ * These have chosen the current copy, and wait for its node to confirm that. Once the node is removed it never will, so
+ * they may block others only while they are active.
+ */
 const SWITCHING = ["failover", "activation"] as const;
 const BACKUPS = ["backup", "restore-test"] as const;
 const RESTORED_STATE = ["cluster-restore", "recovery"] as const;
@@ -65,32 +69,30 @@ export const CONFLICTS: Readonly<Record<OperationKind, Readonly<Record<Operation
   // A volume has one current copy, so only one operation at a time may change which. Until a restored state is
   // applied, it may be wrong about where the data is.
   move: {
-    ...rejectedIfShared("move", ...SWITCHING),
-    ...rejectedIfSharedAndActive("restore", "conversion"),
+    ...rejectedIfShared("move"),
+    ...rejectedIfSharedAndActive("restore", "conversion", ...SWITCHING),
     ...rejected("cluster-restore"),
     ...runs(...SERVICES, "growth", ...BACKUPS, "recovery", ...MEMBERSHIP, ...RESTARTS, "migration"),
   },
   // With --overwrite, a restore overrides SWITCHING.
   restore: {
-    ...rejectedIfSharedAndActive(...COPYING),
-    ...rejectedIfShared(...SWITCHING),
+    ...rejectedIfSharedAndActive(...COPYING, ...SWITCHING),
     ...runs(...SERVICES, "growth", ...BACKUPS, ...RESTORED_STATE, ...MEMBERSHIP, ...RESTARTS, "migration"),
   },
   conversion: {
-    ...rejectedIfSharedAndActive("move", "restore"),
-    ...rejectedIfShared(...SWITCHING),
+    ...rejectedIfSharedAndActive("move", "restore", ...SWITCHING),
     ...waits("cluster-restore"),
     ...runs(...SERVICES, "conversion", "growth", ...BACKUPS, "recovery", ...MEMBERSHIP, ...RESTARTS, "migration"),
   },
   growth: {
     ...rejectedIfSharedAndActive(...COPYING),
-    ...waitsIfShared(...SWITCHING),
+    ...waitsIfSharedAndActive(...SWITCHING),
     ...runs(...SERVICES, "growth", ...BACKUPS, ...RESTORED_STATE, ...MEMBERSHIP, ...RESTARTS, "migration"),
   },
   // The target of an earlier failover may have failed too, so a user can always choose another copy.
   failover: {
     ...rejectedIfSharedAndActive(...COPYING),
-    ...yieldsIfShared(...SWITCHING),
+    ...yieldsIfSharedAndActive(...SWITCHING),
     ...yields("cluster-restore"),
     ...runs(...SERVICES, "growth", ...BACKUPS, "recovery", ...MEMBERSHIP, ...RESTARTS, "migration"),
   },
@@ -102,8 +104,7 @@ export const CONFLICTS: Readonly<Record<OperationKind, Readonly<Record<Operation
 
   // A backup must read the copy that stays current. A second request for the same backup joins the first.
   backup: {
-    ...waitsIfSharedAndActive(...COPYING),
-    ...waitsIfShared(...SWITCHING),
+    ...waitsIfSharedAndActive(...COPYING, ...SWITCHING),
     ...yields("cluster-restore"),
     ...yieldsIfShared("recovery"),
     ...runs(...SERVICES, "growth", ...BACKUPS, ...MEMBERSHIP, ...RESTARTS, "migration"),
@@ -140,16 +141,16 @@ export const CONFLICTS: Readonly<Record<OperationKind, Readonly<Record<Operation
 
   // An upgrade restarts only daemons, which repeat their backups and activations. Its rollback does not ask.
   upgrade: {
-    ...rejected("deploy", ...COPYING, "failover", "growth", ...RESTORED_STATE, ...MEMBERSHIP),
+    ...rejected("deploy", ...COPYING, "growth", ...RESTORED_STATE, ...MEMBERSHIP),
     ...rejected(...RESTARTS, "migration"),
-    ...rejectedIfActive("update"),
+    ...rejectedIfActive("update", "failover"),
     ...runs("drain", "activation", ...BACKUPS),
   },
   // A reboot asks again before each node, which is then its subject.
   reboot: {
     ...rejected(...RESTARTS),
-    ...waits("deploy", ...COPYING, "failover", "growth", ...RESTORED_STATE, ...MEMBERSHIP, "migration"),
-    ...waitsIfActive("update"),
+    ...waits("deploy", ...COPYING, "growth", ...RESTORED_STATE, ...MEMBERSHIP, "migration"),
+    ...waitsIfActive("update", "failover"),
     ...waitsIfShared("activation", ...BACKUPS),
     ...runs("drain"),
   },

@@ -45,11 +45,13 @@ function latestReplacement(view: ReadTx): readonly ManagerReplacement[] {
   return view.clusters.all().flatMap(({ managers }) => managers?.replacement ?? []);
 }
 
-function describedReplacement({ newNodeId, newNodeName, oldNodeName, startedAtMs }: ManagerReplacement): Described {
+function describedReplacement(replacement: ManagerReplacement): Described {
+  const { newNodeId, newNodeName, oldNodeName, promotedByUser, startedAtMs } = replacement;
   return {
     key: `${newNodeId}/${startedAtMs}`,
     subjects: [oldNodeName, newNodeName].flatMap((name) => (name === "" ? [] : subject("node", name))),
     summary: `${newNodeName} is ${oldNodeName === "" ? "becoming a manager" : `replacing manager ${oldNodeName}`}`,
+    author: promotedByUser ? "" : "the leader",
     startedAtMs,
   };
 }

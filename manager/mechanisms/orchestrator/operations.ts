@@ -10,7 +10,7 @@ import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { isPaused, isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { drainMovesVolumes, hasMoveFailed, isMoveActive } from "../../../proto/model/volume/move.ts";
-import { type Described, type OperationSource, type Outcome, subject } from "../../operations/source.ts";
+import { type Described, type Ended, type OperationSource, type Outcome, subject } from "../../operations/source.ts";
 import { liveServices } from "../../persistence/store/lookups.ts";
 import { revisionsOf } from "../../persistence/store/revisions.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
@@ -22,15 +22,29 @@ export const updates: OperationSource = {
       const { updateStatus: status } = service;
       if (status === undefined || !isUpdateOpen(status)) return [];
       const waiting = `${isPaused(status) ? "a decision" : "its tasks"} (${noteOf(status.message, status.why).shown})`;
-      return { ...describedUpdate(view, service), waiting, isPassive: isPaused(status) };
+      const described = isRequestedRollback(status) ? describedRollback(view, service) : describedUpdate(view, service);
+      return { ...described, waiting, isPassive: isPaused(status) };
     }),
-  ended: (view) =>
-    liveServices(view).flatMap((service) => {
-      const { updateStatus: status } = service;
-      if (status === undefined || status.state === State.UNKNOWN || isUpdateOpen(status)) return [];
-      return { ...describedUpdate(view, service), outcome: updateOutcome(status) };
-    }),
+  ended: (view) => liveServices(view).flatMap((service) => endedUpdates(view, service)),
 };
+
+/** A rollback that a user requests cancels the update, and is an operation of its own. An automatic one has a reason. */
+function isRequestedRollback(status: UpdateStatus): boolean {
+  return isRollback(status) && status.reason === "";
+}
+
+function endedUpdates(view: ReadTx, service: NormalizedService): readonly Ended[] {
+  const { updateStatus: status } = service;
+  if (status === undefined || status.state === State.UNKNOWN) return [];
+  const update = describedUpdate(view, service);
+  if (isUpdateOpen(status)) return isRequestedRollback(status) ? [{ ...update, outcome: "cancelled" }] : [];
+  const outcome = updateOutcome(status);
+  if (!isRollback(status)) return [{ ...update, outcome }];
+  return [
+    { ...update, outcome: outcome === "succeeded" ? "cancelled" : outcome },
+    { ...describedRollback(view, service), outcome },
+  ];
+}
 
 /** An update that a user or its canary has paused can go on. One that paused by itself has a reason, and has failed. */
 function isUpdateOpen(status: UpdateStatus): boolean {
@@ -49,9 +63,13 @@ function describedUpdate(view: ReadTx, { id, spec, specVersion, updateStatus }: 
   };
 }
 
+function describedRollback(view: ReadTx, service: NormalizedService): Described {
+  const key = `${service.id}/rollback/${service.updateStatus?.startedAtMs}`;
+  return { ...describedUpdate(view, service), key, summary: `service ${service.spec.name} is being rolled back` };
+}
+
 function updateOutcome({ reason, state }: UpdateStatus): Outcome {
-  if (state === State.COMPLETED) return "succeeded";
-  return reason === "" ? "cancelled" : { error: reason };
+  return state === State.COMPLETED || reason === "" ? "succeeded" : { error: reason };
 }
 
 /** A drain's only record is the node's availability, so it is over once nothing is left to move. */

@@ -36,11 +36,12 @@ export const backups: OperationSource = {
           waiting: job === undefined ? "" : `node ${nodeNameOf(view.nodes, job.nodeId)}`,
         };
       }),
+  // The next run may start before a client has read the outcome, which the state keeps until that run ends.
   ended: (view) =>
-    view.backupStates
-      .all()
-      .filter((state) => !isRunning(state))
-      .map((state) => ({ ...describedBackup(view, state), outcome: backupOutcome(state) })),
+    view.backupStates.all().flatMap((state) => {
+      const runs = isRunning(state) ? state.runs - 1 : state.runs;
+      return runs === 0 ? [] : { ...describedBackup(view, { ...state, runs }), outcome: backupOutcome(state) };
+    }),
 };
 
 /** Its nodes are all that may have to read the data: the managers, or those with a copy of the volume. */

@@ -37,13 +37,19 @@ export const moves: OperationSource = {
       .map((move) => ({ ...described(move), outcome: outcomeOf(move) })),
 };
 
-/** The summary names one volume. The subjects are all of them, and the target once it is chosen. */
-function described({ id, meta, targetHostname, volumes }: NormalizedVolumeMove, name = volumes[0]): Described {
+/**
+ * The subjects are all its volumes, and the target once it is chosen. The volumes may belong to different stacks, and
+ * only subjects are filtered for a reader, so the summary names a volume only if it is the only one or was asked about.
+ */
+function described({ drain, id, meta, targetHostname, volumes }: NormalizedVolumeMove, about?: string): Described {
+  const name = about ?? (volumes.length === 1 ? volumes[0] : undefined);
+  const moved = name === undefined ? "several volumes are" : `volume ${name} is`;
   const target = targetHostname === "" ? [] : [subject("node", targetHostname)];
   return {
     key: id,
     subjects: [...volumes.map((each) => subject("volume", each)), ...target],
-    summary: `volume ${name} is being moved to ${targetHostname || "another node"}`,
+    summary: `${moved} being moved to ${targetHostname || "another node"}`,
+    author: drain ? "a drain" : "",
     startedAtMs: meta.createdAtMs,
   };
 }

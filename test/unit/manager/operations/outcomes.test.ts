@@ -6,7 +6,9 @@ import { deployerControl } from "../../../../manager/control/deployer/control.ts
 import { scopedReads } from "../../../../manager/control/scope/reads.ts";
 import { Scope } from "../../../../manager/lifecycle/users/scope/scope.ts";
 import { restrictReads } from "../../../../manager/control/view/control.ts";
+import { copyChangeOf, volumeBlocker } from "../../../../manager/mechanisms/volumes/operations/sources.ts";
 import { theCluster } from "../../../../manager/persistence/store/lookups.ts";
+import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";
 import { Maintenance_State } from "../../../../proto/gen/maintenance.ts";
 import { type Operation, Operation_State as State } from "../../../../proto/gen/operations.ts";
@@ -14,6 +16,7 @@ import { User, UserRole } from "../../../../proto/gen/users.ts";
 import type { OperationKind } from "../../../../proto/model/operation.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { normalizeUser } from "../../../../proto/model/users/user.ts";
+import { local } from "../../../support/clusters/volume-cluster.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { OperationsCluster, SIDES } from "./operations-cluster.ts";
 import { STARTS, saveMigration } from "./starts.ts";
@@ -128,4 +131,51 @@ test("an upgrade that only waits to be finished blocks a rotation, but not the r
   await assert.rejects(STARTS["ca-rotation"].request(cluster, SIDES.one, false), /system upgrade --finish/);
   await cluster.loseManager();
   assert.equal(theCluster(cluster.view).managers?.replacement?.oldNodeId, "m3");
+});
+
+test("a failover to a node that was removed can never end, so it blocks nothing", async () => {
+  const { cluster } = await started("failover");
+  assert.equal(copyChangeOf(cluster.view, "one")?.kind, "failover");
+  cluster.removeNode(SIDES.one.replica);
+  await cluster.lead();
+  for (const kind of ["move", "restore", "conversion", "growth", "backup", "failover"] as const)
+    assert.equal(volumeBlocker(cluster.view, { kind, volume: "one", isAutomatic: true }), undefined, kind);
+  await STARTS.upgrade.request(cluster, SIDES.one, false);
+});
+
+test("a rollback that a user requests succeeds, and the update that it reverts is cancelled", async () => {
+  const { cluster, ref: update } = await started("update");
+  const { id, meta } = cluster.service("web-one");
+  await cluster.control.updateService(UpdateServiceRequest.create({ id, version: meta.version, rollbackTo: 0 }), LOCAL);
+  const { id: rollback, summary } = await cluster.control.getOperation({ ref: "update-" }, LOCAL);
+  assert.equal((await ended(cluster, rollback)).state, State.SUCCEEDED);
+  assert.equal(summary, "service web-one is being rolled back");
+  assert.equal((await ended(cluster, update)).state, State.CANCELLED);
+});
+
+test("a backup keeps its outcome while the next one runs", async () => {
+  const { cluster, ref } = await started("backup");
+  await ended(cluster, ref);
+  await STARTS.backup.request(cluster, SIDES.one, false);
+  assert.equal((await cluster.control.getOperation({ ref }, LOCAL)).state, State.SUCCEEDED);
+  const { id: second } = await cluster.control.getOperation({ ref: "backup-" }, LOCAL);
+  cluster.broken.set("a", "the disk is broken");
+  await ended(cluster, second);
+  await STARTS.backup.request(cluster, SIDES.one, false);
+  assert.equal((await cluster.control.getOperation({ ref: second }, LOCAL)).state, State.FAILED);
+  await assert.rejects(cluster.control.getOperation({ ref }, LOCAL), { code: "NotFound" });
+});
+
+test("a move of several volumes names them only as subjects, which are filtered for each reader", async () => {
+  const cluster = await OperationsCluster.start();
+  cluster.start("pair", [local("first"), { ...local("second"), target: "/second" }], { constraints: [] });
+  cluster.settle();
+  const nodeRef = cluster.view.volumes.byName("first")[0]?.nodeId === "d" ? "h" : "d";
+  await cluster.control.moveVolume({ name: "first", nodeRef, fromRef: "", dryRun: false }, LOCAL);
+  const { subjects, summary } = await cluster.control.getOperation({ ref: "move-" }, LOCAL);
+  assert.deepEqual(
+    subjects.map(({ name }) => name),
+    ["first", "second", `host-${nodeRef}`],
+  );
+  assert.doesNotMatch(summary, /first|second/);
 });
