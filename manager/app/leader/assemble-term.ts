@@ -16,11 +16,12 @@ import { UserAuthority } from "../../mechanisms/ca/user-authority.ts";
 import { rotateTokens } from "../../mechanisms/ca/tokens.ts";
 import { prepareRotation } from "../../mechanisms/ca/rotation.ts";
 import type { ControlDeps } from "../../control/create-control.ts";
+import type { AdmissionDeps } from "../../lifecycle/users/images/admit.ts";
 
 export interface Term {
   readonly dispatcher: Dispatcher;
   readonly passes: ReconcileLoop;
-  readonly deps: LeaderServicesOptions & ControlDeps & WorkerDeps & { readonly joining: Set<string> };
+  readonly deps: LeaderServicesOptions & ControlDeps & AdmissionDeps & WorkerDeps & { readonly joining: Set<string> };
 }
 
 export function assembleTerm(options: LeaderServicesOptions): Term {
