@@ -30,6 +30,7 @@ export function passes({ draw, newId, openRequests }: Deps): StagedPasses {
     "service specs": [new AnonymousVolumePass(newId)],
     "new tasks": [new JobPass(newId), new GlobalPass(newId), new ReplicatedPass(newId, openRequests)],
     replacements: [
+      // This replaces a placeholder whose task has exited, which the restart pass must not see.
       new MoveTasksPass(newId),
       new RestartPass(newId, draw),
       new SucceedPass(),

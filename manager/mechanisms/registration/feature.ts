@@ -11,7 +11,10 @@ import type { TermState } from "./term-state.ts";
 import type { Operations } from "../../operations/blockers.ts";
 
 export interface ManagerFeature<HandlerDeps, WorkerDeps, PassDeps> {
-  /** Called whenever the passes must start afresh, and for each simulation. */
+  /**
+   * Called whenever the passes must start afresh, and for each simulation. A simulation supplies only `PassBasics` and
+   * the catalog, so any other dependency must be optional.
+   */
   readonly passes?: (deps: PassDeps) => StagedPasses;
   /** Called once in each term. */
   readonly workers?: (deps: WorkerDeps) => readonly Worker[];

@@ -9,7 +9,7 @@ export const STAGES = [
   "deploys",
   // Applying a restored backup decides which tasks still count, which every later stage relies on.
   "state restore",
-  // A task copies its service's mounts, secrets and count when it is created, so these must be final before that.
+  // The next stage creates tasks from their service's mounts, secrets and count, so these must be final before it.
   "service specs",
   "new tasks",
   // A restore replaces a volume's home, so it comes before the passes that react to a new home.
@@ -21,14 +21,15 @@ export const STAGES = [
   // A backup reads the current home, which the stage above may just have changed.
   "backups",
   "updates",
-  // A move parks its slot with a placeholder. The next stage would restart that slot if it saw the exited task first.
+  // This advances a move's phase, and the next stage stops and replaces the move's tasks according to that phase.
   "volume moves",
   "replacements",
   // The scheduler takes only tasks that have addresses, and both stages need all of this run's new tasks.
   "addresses",
   "placement",
-  // Nothing waits for these two, so they get the room that is left in the transaction.
+  // A volume's deletion is called off if a task uses it again, so this must see the placements of this run.
   "expiry",
+  // No task waits for these two, so they get the room that is left in the transaction.
   "cleanup",
   "certificates",
   // Alerts see everything above, so a failure and its alert are committed together.
