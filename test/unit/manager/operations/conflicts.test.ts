@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { VOLUME_OPERATIONS } from "../../../../manager/mechanisms/volumes/operations/sources.ts";
 import { CONFLICTS } from "../../../../manager/operations/conflicts.ts";
 import { errorText, hasReason } from "../../../../proto/base/errors.ts";
 import { OPERATION_KINDS, type OperationKind } from "../../../../proto/model/operation.ts";
@@ -51,6 +52,13 @@ test("the table has the expected verdicts for a user's request", () => {
     const cells = rules.map(({ ifShared, verdict }) => (ifShared ? letters[verdict].toLowerCase() : letters[verdict]));
     assert.deepEqual(cells, ROWS.get(second), second);
   }
+});
+
+test("an operation on a volume conflicts only with the kinds in VOLUME_OPERATIONS, because it asks no others", () => {
+  const asked = VOLUME_OPERATIONS.map(({ kind }) => kind);
+  const others = OPERATION_KINDS.filter((kind) => !asked.includes(kind));
+  for (const second of asked)
+    for (const first of others) assert.equal(CONFLICTS[second][first].verdict, "runs", `${second} during ${first}`);
 });
 
 async function attempt(cluster: OperationsCluster, kind: OperationKind, side: Side, isRepeat = false): Promise<string> {

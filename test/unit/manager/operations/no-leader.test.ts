@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { OPERATION_KINDS, type OperationKind } from "../../../../proto/model/operation.ts";
 import { ManagerGroup } from "../../../support/manager/manager-group.ts";
 import { RotatingGroup } from "../../../support/manager/rotating-group.ts";
 import * as start from "./stalled-operations.ts";
@@ -14,6 +15,7 @@ const OUTAGE_MS = 2 * HOUR_MS;
 const RECONNECT_MS = 30_000;
 
 type Row = readonly [
+  kind: OperationKind | undefined,
   name: string,
   begin: (t: TestContext) => Promise<start.Stalled> | start.Stalled,
   limitMs: number,
@@ -21,25 +23,38 @@ type Row = readonly [
 ];
 
 const OPERATIONS: readonly Row[] = [
-  ["a deploy", () => start.deploy(), 10 * MINUTE_MS, /not done after 10m/],
-  ["a stack's removal", start.stackRemoval, 10 * MINUTE_MS, /before its task had stopped/],
-  ["a service update", () => start.update(), 10 * MINUTE_MS, /is not running 10m0s after it was created/],
-  ["a drain", () => start.move("drain"), 10 * MINUTE_MS, /tries another node/],
-  ["a move", () => start.move("command"), 10 * MINUTE_MS, /the copy made no progress/],
-  ["a backup", start.backup, HOUR_MS, /node host-a made no progress/],
-  ["a restore", start.restore, HOUR_MS, /node host-b made no progress/],
-  ["a restore test", start.restoreTest, HOUR_MS, /made no progress/],
-  ["the wait for a failover", start.failover, 3 * MINUTE_MS, /the standby was promoted/],
-  ["a growth", start.growth, 10 * MINUTE_MS, /timed out/],
-  ["a conversion", start.conversion, 10 * MINUTE_MS, /it made no progress/],
-  ["a recovery", start.recovery, HOUR_MS, /node host-m made no progress/],
-  ["a manager's replacement", start.managerReplacement, 5 * MINUTE_MS, /did not join within 5 minutes/],
-  ["an upgrade", start.upgrade, 15 * MINUTE_MS, /w1: timed out after 15 minutes/],
-  ["a reboot", start.reboot, 15 * MINUTE_MS, /has not booted after 15 minutes/],
-  ["a one-off run", start.oneOffRun, 45_000, /the job was removed/],
+  ["deploy", "a deploy", () => start.deploy(), 10 * MINUTE_MS, /not done after 10m/],
+  ["deploy", "a stack's removal", start.stackRemoval, 10 * MINUTE_MS, /before its task had stopped/],
+  ["update", "a service update", () => start.update(), 10 * MINUTE_MS, /is not running 10m0s after it was created/],
+  ["drain", "a drain", () => start.move("drain"), 10 * MINUTE_MS, /tries another node/],
+  ["move", "a move", () => start.move("command"), 10 * MINUTE_MS, /the copy made no progress/],
+  ["backup", "a backup", start.backup, HOUR_MS, /node host-a made no progress/],
+  ["restore", "a restore", start.restore, HOUR_MS, /node host-b made no progress/],
+  ["restore-test", "a restore test", start.restoreTest, HOUR_MS, /made no progress/],
+  ["failover", "the wait for a failover", start.failover, 3 * MINUTE_MS, /the standby was promoted/],
+  ["growth", "a growth", start.growth, 10 * MINUTE_MS, /timed out/],
+  ["conversion", "a conversion", start.conversion, 10 * MINUTE_MS, /it made no progress/],
+  ["recovery", "a recovery", start.recovery, HOUR_MS, /node host-m made no progress/],
+  ["replacement", "a manager's replacement", start.managerReplacement, 5 * MINUTE_MS, /did not join within 5 minutes/],
+  ["upgrade", "an upgrade", start.upgrade, 15 * MINUTE_MS, /w1: timed out after 15 minutes/],
+  ["reboot", "a reboot", start.reboot, 15 * MINUTE_MS, /has not booted after 15 minutes/],
+  [undefined, "a one-off run", start.oneOffRun, 45_000, /the job was removed/],
 ];
 
-for (const [name, begin, limitMs, failure] of OPERATIONS) {
+const WITHOUT_LIMIT: readonly OperationKind[] = [
+  "activation",
+  "cluster-restore",
+  "role-change",
+  "ca-rotation",
+  "migration",
+];
+
+test("every kind of operation has a row, or is declared to have no stall limit", () => {
+  const kinds = new Set([...OPERATIONS.flatMap(([kind]) => kind ?? []), ...WITHOUT_LIMIT]);
+  assert.deepEqual(kinds, new Set(OPERATION_KINDS));
+});
+
+for (const [, name, begin, limitMs, failure] of OPERATIONS) {
   for (const next of ["witness", "restarted"] as const)
     test(`${name} completes after two hours without a leader (${next})`, async (t) => {
       const operation = await begin(t);
