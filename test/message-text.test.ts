@@ -64,7 +64,7 @@ const RELEASED: Readonly<Record<string, number>> = {
 
 /** Viewers get the messages of these files through `withoutCause`. */
 const SUMMARIZED =
-  /^(agent\/(router\/|task\/secrets\/source)|manager\/(certificates|events|control\/(stats|volumes\/list)))/;
+  /^(agent\/(router\/|task\/secrets\/source)|manager\/(features\/(certificates|events|stats)|mechanisms\/routing\/certificates|lifecycle\/volumes\/list))/;
 
 const sources = readSources(/\.(tsx?|c)$/).filter(({ path }) => !path.startsWith("test/") && path !== MIGRATION);
 

@@ -49,10 +49,14 @@ export class ManualClock implements Clock {
         cancel();
         reject(signal.reason as Error);
       };
-      const cancel = this.after(ms, () => {
+      const wake = (): void => {
+        cancel();
         signal.removeEventListener("abort", fail);
         resolve();
-      });
+      };
+      const cancel = this.after(ms, wake);
+      // Code sleeps for no time only to yield to the event loop, which must not wait for the test.
+      if (ms === 0) setImmediate(wake);
       signal.addEventListener("abort", fail, { once: true });
     });
   }

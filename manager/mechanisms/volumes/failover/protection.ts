@@ -14,7 +14,7 @@ import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { whyWritersUnknown } from "../epochs/conflicts.ts";
 import { desiredOptionsOf } from "../replicas/desired.ts";
-import type { DesiredJob } from "../replicas/jobs.ts";
+import type { DesiredJob } from "../replicas/desired-job.ts";
 import { leaseOf, notArmed } from "./leases.ts";
 import { standbyFor } from "./standby.ts";
 import { copyChangeOf } from "../operations/sources.ts";

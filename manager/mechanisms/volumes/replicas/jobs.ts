@@ -17,10 +17,7 @@ import { VolumeNames } from "../names.ts";
 import { desiredOptionsOf, mountsWithoutHome } from "./desired.ts";
 import { placeVolumeReplicas } from "./placement.ts";
 import { volumeBlocker } from "../operations/sources.ts";
-
-export type DesiredJob = Pick<VolumeJob, "nodeId" | "ownerId" | "peerNodeId" | "volume"> & {
-  readonly work: NonNullable<VolumeJob["work"]>;
-};
+import type { DesiredJob } from "./desired-job.ts";
 
 export interface Source {
   readonly home: NormalizedVolumeCopy;

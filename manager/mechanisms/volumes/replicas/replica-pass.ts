@@ -17,9 +17,10 @@ import { activateCopy, activationWrites } from "../epochs/activate.ts";
 import { awaitedReports } from "../epochs/conflicts.ts";
 import { createJob } from "../jobs.ts";
 import { continueCancellation } from "./cancel-failover.ts";
-import { type DesiredJob, type Source, desiredJobs, isVolumeReplicaJob, sourcesOf } from "./jobs.ts";
+import { type Source, desiredJobs, isVolumeReplicaJob, sourcesOf } from "./jobs.ts";
 import { checkedTimeOf, mayGrow, pendingGrowthOf, sizeCheckFor, sizeCheckOf } from "./size-check.ts";
 import { copyChangeOf } from "../operations/sources.ts";
+import type { DesiredJob } from "./desired-job.ts";
 
 /** The delay before a failed replicate job is replaced. A failed growth is never repeated. */
 const RETRY_MS = 60_000;

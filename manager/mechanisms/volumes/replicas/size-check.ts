@@ -8,7 +8,7 @@ import { hasFailed, isFinished } from "../../../../proto/model/volume/jobs.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
 import { CAPACITY_BYTES_MIN } from "../../../../proto/model/volume/sized.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
-import type { DesiredJob } from "./jobs.ts";
+import type { DesiredJob } from "./desired-job.ts";
 
 /** How long a cancellation waits for the node. */
 export const CONFIRM_MS = 15_000;

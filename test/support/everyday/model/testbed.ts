@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createControl } from "../../../../manager/control/create-control.ts";
-import { systemClock } from "../../../../proto/base/clock.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { type CommandSetup, runCommand } from "../../cli/run-command.ts";
@@ -35,7 +34,6 @@ export class ModelTestbed implements Testbed {
   constructor(projectDir: string, seed: number) {
     const cluster = new ModelCluster(seededRandom(seed));
     const clock = new ManualClock(cluster.fake.nowMs);
-    const instant = { ...systemClock, now: () => cluster.fake.nowMs, sleep: () => Promise.resolve() };
     const control = createControl({
       ...leaderDefaults(),
       store: cluster.fake.store,

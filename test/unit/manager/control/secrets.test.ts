@@ -4,7 +4,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterControl } from "../../../../manager/mechanisms/calls/cluster-control.ts";
-import { getQuotaUse } from "../../../../manager/control/deployer/quotas/use.ts";
 import { createControl } from "../../../../manager/control/create-control.ts";
 import { KINDS, KIND_NAMES, type Kind } from "../../../../manager/persistence/store/kinds.ts";
 import type { Writes } from "../../../../manager/persistence/store/tx.ts";

@@ -3,6 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keepEncryption } from "../../../../../manager/mechanisms/dispatcher/restore/encryption.ts";
+import type { Write } from "../../../../../manager/mechanisms/dispatcher/batch-writer.ts";
+import type { Store } from "../../../../../manager/persistence/store/store.ts";
+import type { ReadTx } from "../../../../../manager/persistence/store/tx.ts";
 import { Network, NetworkAttachment } from "../../../../../proto/gen/objects.ts";
 import { DATAPATH_OPTION, OVERLAY_DRIVER, isDirect } from "../../../../../proto/model/network/driver.ts";
 import { normalizeNetwork } from "../../../../../proto/model/objects.ts";
@@ -15,17 +18,17 @@ import { ManualClock } from "../../../../support/time/manual-clock.ts";
 const ENCRYPTED = { dataPath: true, networks: [], tunnelPort: 0 };
 const ON_NETWORK = { networks: [NetworkAttachment.create({ networkId: "fast" })] };
 
-async function addDirectNetwork(store, tasks) {
+async function addDirectNetwork(store: Store, tasks: number) {
   const spec = { name: "fast", driver: OVERLAY_DRIVER, options: { [DATAPATH_OPTION]: "direct" } };
   await store.update((tx) => tx.networks.create(normalizeNetwork(Network.fromPartial({ id: "fast", spec }))));
   for (let slot = 1; slot <= tasks; slot += 1) await addTask(store, `t${slot}`, { ...ON_NETWORK, slot });
   await addTask(store, "elsewhere");
 }
 
-function outcome({ clusters, networks, tasks }) {
+function outcome({ clusters, networks, tasks }: ReadTx) {
   return {
-    isEncrypted: clusters.all()[0].spec.encryptDataPath,
-    isDirect: isDirect(networks.get("fast").spec),
+    isEncrypted: clusters.all()[0]?.spec.encryptDataPath,
+    isDirect: networks.all().some(({ spec }) => isDirect(spec)),
     running: tasks.all().flatMap(({ desiredState, id }) => (wantsToRun(desiredState) ? id : [])),
   };
 }
@@ -45,7 +48,7 @@ test("a task that is created between two of the transactions is replaced too", a
   const store = memoryStore(new ManualClock());
   await addCluster(store);
   await addDirectNetwork(store, 2);
-  const write = async (writes) => {
+  const write = async (writes: readonly Write[]) => {
     for (const each of writes) {
       await store.update(each);
       if (store.view().tasks.get("late") === undefined) await addTask(store, "late", ON_NETWORK);
