@@ -193,6 +193,13 @@ export const FEATURES: readonly Feature[] = [
   },
   // An older manager drops it, and the deploy then counts the time without a leader, as that manager does.
   { level: 5, what: "a deploy's default timeout", fields: ["Deployment.hasDefaultTimeout?"], otherwise: "store" },
+  // An older manager drops it, and the cancelled operation then shows as failed.
+  {
+    level: 5,
+    what: "the cancellation of an operation",
+    fields: ["VolumeRestore.isCancelled?", "RestoreTestRun.isCancelled?", "Maintenance.isCancelled?"],
+    otherwise: "store",
+  },
   { level: 5, what: "--anonymous-volumes", fields: ["ServiceSpec.anonymousVolumes?"], otherwise: "refuse" },
   // An older manager drops them, and the node reports them again in its next session.
   {

@@ -8,7 +8,7 @@ import {
   Maintenance_State as State,
 } from "../../../proto/gen/maintenance.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { maintenanceOf, STOP_REQUESTED } from "../../../proto/model/maintenance/state.ts";
+import { maintenanceOf } from "../../../proto/model/maintenance/state.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 import { setMaintenance } from "./run.ts";
@@ -45,7 +45,8 @@ function end(tx: WriteTx, { finish, id }: EndMaintenanceRequest): MaintenanceRes
     throw preconditionError('that upgrade or reboot is not the current one: see "tsswarm system upgrade --status"');
   if (maintenance.upgrade !== undefined) (finish ? finishUpgrade : requestRollback)(tx);
   else if (finish) throw preconditionError("there is no upgrade to finish");
-  else if (maintenance.state === State.RUNNING) setMaintenance(tx, { ...maintenance, error: STOP_REQUESTED });
+  else if (maintenance.state === State.RUNNING)
+    setMaintenance(tx, { ...maintenance, error: "stopped on request", isCancelled: true });
   return statusOf(tx);
 }
 

@@ -6,8 +6,6 @@ import {
   Maintenance_State as State,
 } from "../../../proto/gen/maintenance.ts";
 import {
-  ROLLBACK_REQUESTED,
-  STOP_REQUESTED,
   isMaintenanceActive,
   isRestarting,
   maintenanceOf,
@@ -65,11 +63,10 @@ function cancelCall({ id }: Maintenance): CancelCall {
   return { method: "endMaintenance", request: { id, finish: false } };
 }
 
-function outcomeOf({ error, state }: Maintenance): Outcome {
+function outcomeOf({ error, isCancelled, state, steps }: Maintenance): Outcome {
   if (state === State.COMPLETED && error === "") return "succeeded";
-  return error === STOP_REQUESTED || (error === ROLLBACK_REQUESTED && state === State.ROLLED_BACK)
-    ? "cancelled"
-    : { error };
+  // The node that was restarting, or one that had to go back, can still fail after the cancellation.
+  return isCancelled === true && !steps.some((step) => step.state === Step.FAILED) ? "cancelled" : { error };
 }
 
 /** A reboot also completes if it has skipped nodes, which then still need theirs. */

@@ -145,7 +145,7 @@ async function beginNewSeries(draft: Store, random: Random): Promise<void> {
 /** A volume restore that was in progress must not overwrite data that is now newer than its backup. */
 export async function endBackupWork(draft: Store): Promise<void> {
   const error = "the cluster's state was restored while it was in progress";
-  for (const test of draft.view().restoreTests.all()) await draft.update((tx) => cancelTest(tx, test, error));
+  for (const test of draft.view().restoreTests.all()) await draft.update((tx) => cancelTest(tx, test, { error }));
   for (const restore of draft.view().volumeRestores.all().filter(isRestoringVolume))
     await draft.update((tx) => endVolumeRestore(tx, restore, { error, now: tx.atMs }));
   // A group that was half restored may have been completed since, so it must hold back no task.

@@ -110,7 +110,7 @@ export function cancelRestoreTest({ backupAccess }: BackupDeps, tx: WriteTx, vol
   if (tests.length === 0) throw notFound(`volume ${volume} is not being tested`);
   for (const test of tests) {
     backupAccess?.requireTestRun(test.running);
-    cancelTest(tx, test, "it was cancelled");
+    cancelTest(tx, test, { error: "it was cancelled", isCancelled: true });
   }
 }
 

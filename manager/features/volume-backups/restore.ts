@@ -59,8 +59,9 @@ export async function cancelRestore(deps: BackupDeps, volume: string, signal: Ab
         `it is too late to cancel: volume ${sibling.volume} of the same task may already be replaced`,
       );
     const error = restore.error || "it was cancelled";
-    if (restore.phase === Phase.DOWNLOADING) endVolumeRestore(tx, restore, { error, now: tx.atMs });
-    else tx.volumeRestores.update({ ...restore, error });
+    const marked = restore.error === "" ? { ...restore, isCancelled: true } : restore;
+    if (restore.phase === Phase.DOWNLOADING) endVolumeRestore(tx, marked, { error, now: tx.atMs });
+    else tx.volumeRestores.update({ ...marked, error });
     return restore;
   });
   for await (const { restore } of watchBackup(deps, id, signal)) {

@@ -59,7 +59,3 @@ export function isNodeRestarting(view: Pick<View, "clusters">, nodeId: string): 
     maintenance.steps.some((step) => step.nodeId === nodeId && isRestarting(step))
   );
 }
-
-/** Maintenance.error after a user has ended a reboot or an upgrade. Both releases of an upgrade write these. */
-export const STOP_REQUESTED = "stopped on request";
-export const ROLLBACK_REQUESTED = "a rollback was requested";

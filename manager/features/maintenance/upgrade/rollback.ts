@@ -8,10 +8,10 @@ import {
   MaintenanceStep_State as Step,
   Maintenance_State as State,
 } from "../../../../proto/gen/maintenance.ts";
-import { isRestarting, revertibleUpgrade, ROLLBACK_REQUESTED } from "../../../../proto/model/maintenance/state.ts";
+import { isRestarting, revertibleUpgrade } from "../../../../proto/model/maintenance/state.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { isConnected, restartBlocker } from "../restart.ts";
-import { type Run, current, isStalled, patchStep, progressOf, setState, setStep } from "../run.ts";
+import { type Run, current, isStalled, patchStep, progressOf, setState, setStep, setMaintenance } from "../run.ts";
 import { orderOf, runsVersion, setAction, upgradeOf } from "./orders.ts";
 
 export function fail(tx: WriteTx, { nodeName }: MaintenanceStep, reason: string): void {
@@ -25,7 +25,8 @@ export function requestRollback(tx: WriteTx): void {
   if (revertibleUpgrade(tx) === undefined)
     throw preconditionError(`the upgrade to ${upgradeOf(tx).version} has ended, and can no longer be rolled back`);
   for (const step of steps) if (step.state === Step.FAILED) setStep(tx, step, Step.DONE);
-  setState(tx, State.ROLLING_BACK, error || ROLLBACK_REQUESTED);
+  if (error === "") setMaintenance(tx, { ...current(tx), isCancelled: true });
+  setState(tx, State.ROLLING_BACK, error || "a rollback was requested");
 }
 
 export function rollBack(run: Run): void {

@@ -5,7 +5,6 @@ import type { RestoreTestRun } from "../../../../proto/gen/restore-tests.ts";
 import { nodeName, nodeNameOf } from "../../../../proto/model/node.ts";
 import { backupSubject } from "../../../../proto/model/volume/backup-health.ts";
 import { hasFailed } from "../../../../proto/model/volume/jobs.ts";
-import { CANCELLED } from "../../../../proto/model/volume/move.ts";
 import type {
   NormalizedBackupState,
   NormalizedRestoreTest,
@@ -119,8 +118,7 @@ function volumeOn({ hostname, volume }: { readonly volume: string; readonly host
   return [subject("volume", volume), subject("node", hostname)];
 }
 
-/** These records have no reason code, so a cancellation is stored as one fixed error. */
-function outcomeOf({ error }: { readonly error: string }): Outcome {
+function outcomeOf({ error, isCancelled }: Pick<RestoreTestRun, "error" | "isCancelled">): Outcome {
   if (error === "") return "succeeded";
-  return error === CANCELLED.error ? "cancelled" : { error };
+  return isCancelled === true ? "cancelled" : { error };
 }

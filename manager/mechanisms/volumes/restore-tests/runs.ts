@@ -56,10 +56,19 @@ export function withResult(test: NormalizedRestoreTest, ended: RestoreTestRun): 
 }
 
 /** Ends the run in progress without a result. The node then removes its container and its scratch copy. */
-export function cancelTest(tx: WriteTx, test: NormalizedRestoreTest, error: string): void {
+export function cancelTest(
+  tx: WriteTx,
+  test: NormalizedRestoreTest,
+  ending: Pick<RestoreTestRun, "error" | "isCancelled">,
+): void {
   const { running } = test;
   if (running === undefined) return;
   removeJobsOf(tx, running.id);
   const dueAtMs = running.isAsScheduled ? nextTestAtMs(test, tx.atMs) : test.dueAtMs;
-  tx.restoreTests.update({ ...test, running: undefined, ended: { ...running, error, endedAtMs: tx.atMs }, dueAtMs });
+  tx.restoreTests.update({
+    ...test,
+    running: undefined,
+    ended: { ...running, ...ending, endedAtMs: tx.atMs },
+    dueAtMs,
+  });
 }
