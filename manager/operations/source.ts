@@ -6,6 +6,9 @@ import type { ControlService } from "../../proto/gen/control.ts";
 import type { OperationKind } from "../../proto/model/operation.ts";
 import type { ReadTx } from "../persistence/store/tx.ts";
 
+/** The author of backups and restore tests that were due. */
+export const SCHEDULE_AUTHOR = "a schedule";
+
 export interface Subject {
   readonly kind: "stack" | "service" | "volume" | "node";
   readonly name: string;

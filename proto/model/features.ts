@@ -216,6 +216,26 @@ export const FEATURES: readonly Feature[] = [
     otherwise: "refuse",
     onNodes: true,
   },
+  {
+    level: 5,
+    what: "the authors and starts of long operations",
+    fields: [
+      "BackupState.manual.author?",
+      "Cluster.maintenance.author?",
+      "Cluster.rootCa.rotation.author?",
+      "Cluster.rootCa.rotation.startedAtMs?",
+      "Node.drainStart?",
+      "Node.roleChangeStart?",
+      "RestoreTest.running.author?",
+      "RestoreTest.ended.author?",
+      "RestoreTest.passed.author?",
+      "RestoreTest.failed.author?",
+      "Volume.activationAuthor?",
+      "VolumeMove.author?",
+      "VolumeRestore.author?",
+    ],
+    otherwise: "leave out",
+  },
 ];
 
 export const features: FeatureFinder = new FeatureFinder(FEATURES);

@@ -3,6 +3,7 @@
 import type { Autolock } from "../../../proto/gen/autolock.ts";
 import type { NodeCertificate, RootRotation } from "../../../proto/gen/ca-rotation.ts";
 import type { ManagerPolicyStatus, ManagerReplacement, ManagerVacancy } from "../../../proto/gen/managers.ts";
+import type { DrainStart, RoleChangeStart } from "../../../proto/gen/node-starts.ts";
 import type * as Objects from "../../../proto/gen/objects.ts";
 import type { TunnelSupport } from "../../../proto/gen/tunnel.ts";
 import type { Deployment, DeploymentStep, StackExpiry, StepReach } from "../../../proto/gen/stacks.ts";
@@ -46,7 +47,7 @@ export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(
     }),
     autolock: maskOf<Autolock>()(["generation"], { key: () => "" }),
     rootCa: maskOf<Objects.RootCa>()(["caCertPem", "caDigest", "forceRotate"], {
-      rotation: maskOf<RootRotation>()(["phase", "caCertPem", "caDigest", "endorsement"], {
+      rotation: maskOf<RootRotation>()(["phase", "caCertPem", "caDigest", "endorsement", "author", "startedAtMs"], {
         caKeyPem: () => new Uint8Array(0),
       }),
       caKeyPem: () => new Uint8Array(0),
@@ -114,6 +115,8 @@ export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(
     host: () => undefined,
     readPaths: () => undefined,
     pathMounts: () => [],
+    drainStart: maskOf<DrainStart>()(["author", "startedAtMs", "earlierAvailability"], {}),
+    roleChangeStart: maskOf<RoleChangeStart>()(["author", "startedAtMs", "role"], {}),
     description: nodeDescription,
     certificate: maskOf<NodeCertificate>()(["keyHashes", "issuerDigest", "rootDigests"], {}),
     status: maskOf<Objects.NodeStatus>()(["state", "message", "addr", "downAtMs", "hostAnswers", "locked"], {
@@ -159,6 +162,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
     "missing",
     "inConflict",
     "undoneEpoch",
+    "activationAuthor",
     "origin",
     "restoredFrom",
     "createdAtMs",

@@ -8,7 +8,7 @@ import { meta } from "./objects.ts";
 import { restoreTestSpec } from "./specs.ts";
 
 const maskedRun = maskOf<Tests.RestoreTestRun>()(
-  ["id", "snapshotId", "hostname", "isAsScheduled", "stack", "endedAtMs", "isCancelled"],
+  ["id", "snapshotId", "hostname", "isAsScheduled", "stack", "endedAtMs", "isCancelled", "author"],
   { error: hiddenText, warnings: () => [] },
 );
 

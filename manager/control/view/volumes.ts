@@ -29,7 +29,7 @@ export const volumeMove: Mask<VolumeMove> = maskOf<VolumeMove>()(
   [
     ...(["id", "volumes", "services", "sourceNodeId", "sourceHostname", "targetNodeId", "targetHostname"] as const),
     ...(["phase", "phaseAtMs", "drain", "triedNodeIds", "startedAtMs", "stoppedAtMs", "committed"] as const),
-    ...(["epochs", "jobIds", "rounds", "retries"] as const),
+    ...(["epochs", "jobIds", "rounds", "retries", "author"] as const),
   ],
   { meta, error: hiddenText, waiting: hiddenText, why: reasonMask },
 );
@@ -86,14 +86,14 @@ export const backupState: Mask<BackupState> = maskOf<BackupState>()(
     endedSchedules: () => [],
     run: maskOf<BackupPurpose>()(["origin", "scheduleIds"], {}),
     earlier: maskOf<EarlierSeries>()(["origin", "snapshotId", "createdAtMs"], {}),
-    manual: maskOf<BackupRun>()(["nodeId", "stack"], {}),
+    manual: maskOf<BackupRun>()(["nodeId", "stack", "author"], {}),
   },
 );
 
 export const volumeRestore: Mask<VolumeRestore> = maskOf<VolumeRestore>()(
   [
     ...(["id", "volume", "nodeId", "hostname", "destinationName", "snapshotId", "overwrite", "services"] as const),
-    ...(["phase", "phaseAtMs", "epoch", "stop", "groupId", "isCancelled"] as const),
+    ...(["phase", "phaseAtMs", "epoch", "stop", "groupId", "isCancelled", "author"] as const),
   ],
   { meta, error: hiddenText, warnings: () => [], needs: () => [] },
 );

@@ -47,9 +47,15 @@ function latest(view: ReadTx): readonly Maintenance[] {
   return view.clusters.all().flatMap(({ maintenance }) => maintenance ?? []);
 }
 
-function described({ id, reboot, startedAtMs, upgrade }: Maintenance): Described {
+function described({ author, id, reboot, startedAtMs, upgrade }: Maintenance): Described {
   const summary = `${upgrade === undefined ? "a rolling reboot" : "an upgrade"} is in progress`;
-  return { key: id, subjects: [], summary, startedAtMs, author: reboot?.scheduled === true ? "the reboot window" : "" };
+  return {
+    key: id,
+    subjects: [],
+    summary,
+    startedAtMs,
+    author: reboot?.scheduled === true ? "the reboot window" : author,
+  };
 }
 
 function active(maintenance: Maintenance): Running {

@@ -134,7 +134,7 @@ async function startBackup(
       throw exhausted("too many volumes are being backed up by hand: try again later");
     checkQuota?.(tx);
     const idle = stored ?? newState({ id: newId(deps.random), destinationName: destination.name, volume });
-    const manual = { nodeId: nodeRef === "" ? "" : findNode(tx, nodeRef).id, stack };
+    const manual = { nodeId: nodeRef === "" ? "" : findNode(tx, nodeRef).id, stack, author: tx.author };
     const state = started({ ...idle, destinationId: destination.id }, tx.atMs, manual);
     const source = volume === "" ? undefined : sourceOf(tx, state);
     if (source?.kind === "impossible") throw preconditionError(source.reason);

@@ -57,9 +57,10 @@ export async function startRestoreTest(
       throw exhausted(
         `node ${plan.run.hostname} already runs ${RUNNING_PER_NODE_MAX} restore tests: wait, or choose another with --node`,
       );
-    putTest(tx, { ...test, running: plan.run });
+    const run = { ...plan.run, author: tx.author };
+    putTest(tx, { ...test, running: run });
     createJob(tx, plan.job);
-    return { run: plan.run, warnings };
+    return { run, warnings };
   });
 }
 

@@ -27,6 +27,7 @@ import type { GroupLog } from "../../persistence/replication/group-log.ts";
 import { managerMembers } from "../../persistence/replication/member-info.ts";
 import { tooOldMessage } from "../../persistence/replication/level-guard.ts";
 import type { Store } from "../../persistence/store/store.ts";
+import { withNodeSpec } from "../nodes/starts.ts";
 
 /** Resolves if a manager is listening at host:port. Otherwise rejects with a SwarmError that gives the reason. */
 export type Probe = (addr: string, signal: AbortSignal) => Promise<void>;
@@ -132,7 +133,7 @@ async function leave(options: MembershipOptions, { caller, signal }: CallContext
     if (node.spec.role === NodeRole.WORKER) return;
     const problem = demotionProblem(node, { nodes: tx.nodes.all(), members: managerMembers(log.members()) });
     if (problem !== undefined) throw preconditionError(problem);
-    tx.nodes.update({ ...node, spec: { ...node.spec, role: NodeRole.WORKER } });
+    tx.nodes.update(withNodeSpec(tx, node, { ...node.spec, role: NodeRole.WORKER }));
   });
   logger.info("a manager is leaving", { node: nodeId });
   const untilMs = clock.monotonicMs() + LEAVE_MS;

@@ -5,9 +5,9 @@ import { NodeRole } from "../../../proto/gen/specs.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { type Described, type OperationSource, type Outcome, subject } from "../../operations/source.ts";
-import type { ReadTx } from "../../persistence/store/tx.ts";
+import { LEADER_AUTHOR, type ReadTx } from "../../persistence/store/tx.ts";
 
-/** A role change's only record is that the requested role differs from the one in the node's certificate. */
+/** A role change runs while the requested role differs from the one in the node's certificate. */
 export const roleChanges: OperationSource = {
   kind: "role-change",
   running: (view) =>
@@ -26,7 +26,14 @@ export const roleChanges: OperationSource = {
 
 function describedChange(node: NormalizedNode, role: NodeRole): Described {
   const name = nodeName(node);
-  return { key: `${node.id}/${role}`, subjects: [subject("node", name)], summary: `the role of ${name} is changing` };
+  const start = node.roleChangeStart?.role === role ? node.roleChangeStart : undefined;
+  return {
+    key: `${node.id}/${role}`,
+    subjects: [subject("node", name)],
+    summary: `the role of ${name} is changing`,
+    author: start?.author,
+    startedAtMs: start?.startedAtMs,
+  };
 }
 
 export const replacements: OperationSource = {
@@ -34,24 +41,26 @@ export const replacements: OperationSource = {
   running: (view) =>
     latestReplacement(view)
       .filter(({ state }) => state === State.RUNNING)
-      .map((each) => ({ ...describedReplacement(each), waiting: `${each.newNodeName} to join the managers` })),
+      .map((each) => ({ ...describedReplacement(view, each), waiting: `${each.newNodeName} to join the managers` })),
   ended: (view) =>
     latestReplacement(view)
       .filter(({ state }) => state !== State.RUNNING)
-      .map((each) => ({ ...describedReplacement(each), outcome: outcomeOf(each) })),
+      .map((each) => ({ ...describedReplacement(view, each), outcome: outcomeOf(each) })),
 };
 
 function latestReplacement(view: ReadTx): readonly ManagerReplacement[] {
   return view.clusters.all().flatMap(({ managers }) => managers?.replacement ?? []);
 }
 
-function describedReplacement(replacement: ManagerReplacement): Described {
+function describedReplacement(view: ReadTx, replacement: ManagerReplacement): Described {
   const { newNodeId, newNodeName, oldNodeName, promotedByUser, startedAtMs } = replacement;
+  const start = view.nodes.get(newNodeId)?.roleChangeStart;
+  const promoter = start?.role === NodeRole.MANAGER ? start.author : undefined;
   return {
     key: `${newNodeId}/${startedAtMs}`,
     subjects: [oldNodeName, newNodeName].flatMap((name) => (name === "" ? [] : subject("node", name))),
     summary: `${newNodeName} is ${oldNodeName === "" ? "becoming a manager" : `replacing manager ${oldNodeName}`}`,
-    author: promotedByUser ? "" : "the leader",
+    author: promotedByUser ? promoter : LEADER_AUTHOR,
     startedAtMs,
   };
 }

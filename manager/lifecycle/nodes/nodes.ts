@@ -33,6 +33,7 @@ import { paginate } from "../../../proto/rpc/pages.ts";
 import { type ImageServers, imageServerWarnings } from "./image-servers.ts";
 import { mixedVersionWarnings } from "./mixed-versions.ts";
 import { type PathHealth, pathHealth } from "./path-health.ts";
+import { withNodeSpec } from "./starts.ts";
 import { strandedWarnings } from "./stranded.ts";
 import { portConflicts } from "./port-conflicts.ts";
 import { checkDrainKeepsCopies, checkNodeKeepsCopies } from "./private-copies.ts";
@@ -138,14 +139,14 @@ export async function updateNode(
     }
     // Docker's clients do not know `relay`, so a spec without it keeps the current value.
     const relay = (spec.relay ?? node.spec.relay) === true ? true : undefined;
-    const next = { ...node, spec: { ...withDrainSetting(spec, node.spec), relay } };
+    const next = withNodeSpec(tx, node, { ...withDrainSetting(spec, node.spec), relay });
     checkDrainKeepsCopies(tx, { before: node, after: next });
     checkNodeKeepsCopies(tx, { before: node, after: next });
     tx.nodes.update(next);
     for (const other of others.map((ref) => findNode(tx, ref)).filter((each) => each.id !== id)) {
       const { availability, drainForce } = spec;
       const drained = { ...other.spec, availability, drainForce, drainMovesVolumes: spec.drainMovesVolumes };
-      const after = { ...other, spec: withDrainSetting(drained, other.spec) };
+      const after = withNodeSpec(tx, other, withDrainSetting(drained, other.spec));
       checkDrainKeepsCopies(tx, { before: other, after });
       tx.nodes.update(after);
     }

@@ -55,7 +55,7 @@ export function startMove(tx: WriteTx, request: Request, id: string): Normalized
   const { id: targetId } = findNode(tx, request.nodeRef);
   const same = movesOf(tx, request).find(({ targetNodeId }) => targetNodeId === targetId);
   if (same !== undefined) return same;
-  const move = requestedMove(tx, request, id);
+  const move = { ...requestedMove(tx, request, id), author: tx.author };
   if (!isMoveActive(move)) return move;
   if (openMoveCount(tx) >= OPEN_MOVES_MAX)
     throw exhausted(`${OPEN_MOVES_MAX} moves are in progress: wait until some have finished`);

@@ -17,6 +17,8 @@ export const caRotations: OperationSource = {
       return {
         ...ROTATION,
         key: targetRoot(rootCa).caDigest,
+        author: rootCa.rotation.author,
+        startedAtMs: rootCa.rotation.startedAtMs,
         waiting: behind.length === 0 ? "" : shortList(behind.map(nodeName).sort(), NODES_NAMED_MAX),
         advice: behind.some(isDown) ? "start the nodes that are down, or demote and remove them" : undefined,
       };

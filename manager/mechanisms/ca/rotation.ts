@@ -52,7 +52,8 @@ export async function prepareRotation(
     }
     const caCertPem = Buffer.from(certPem);
     const endorsement = sign("sha256", endorsedBytes(caCertPem), Buffer.from(rootCa.caKeyPem));
-    const rotation = { phase: Phase.TRUST, caKeyPem: Buffer.from(keyPem), caCertPem, caDigest, endorsement };
+    const start = { author: tx.author, startedAtMs: tx.atMs };
+    const rotation = { ...start, phase: Phase.TRUST, caKeyPem: Buffer.from(keyPem), caCertPem, caDigest, endorsement };
     // Whoever has the old key has the tokens too, and could join to get a certificate from the new root.
     tx.clusters.update({ ...cluster, rootCa: withoutOldTokens(tx, { ...rootCa, rotation }, sources.random) });
   };
@@ -86,10 +87,10 @@ function advance(tx: WriteTx, random: Random): void {
   const [cluster, rotation] = finishedPhase(tx) ?? [];
   if (cluster === undefined || rotation === undefined) return;
   const store = (rootCa: RootCa): void => tx.clusters.update({ ...cluster, rootCa });
-  const { caCertPem, caDigest, caKeyPem, phase } = rotation;
+  const { author, caCertPem, caDigest, caKeyPem, phase, startedAtMs } = rotation;
   if (phase === Phase.TRUST) store({ ...cluster.rootCa, rotation: { ...rotation, phase: Phase.ISSUE } });
   else if (phase === Phase.ISSUE) {
-    const retiring = RootRotation.create({ phase: Phase.RETIRE });
+    const retiring = RootRotation.create({ phase: Phase.RETIRE, author, startedAtMs });
     store(withoutOldTokens(tx, { ...cluster.rootCa, caCertPem, caDigest, caKeyPem, rotation: retiring }, random));
   } else store({ ...cluster.rootCa, rotation: undefined });
 }

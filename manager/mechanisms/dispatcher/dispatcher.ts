@@ -269,7 +269,7 @@ export class Dispatcher {
             ...reported,
             // The host report is left out. The message is then small enough for `network doctor` to reach a node whose
             // link drops large packets.
-            node: { ...node, host: undefined },
+            node: { ...node, host: undefined, drainStart: undefined, roleChangeStart: undefined },
             sessionId: session.id,
             streams: fresh,
             leaderAddr: "",

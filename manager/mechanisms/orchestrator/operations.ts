@@ -72,14 +72,15 @@ function updateOutcome({ reason, state }: UpdateStatus): Outcome {
   return state === State.COMPLETED || reason === "" ? "succeeded" : { error: reason };
 }
 
-/** A drain's only record is the node's availability, so it is over once nothing is left to move. */
+/** A drain is only the node's availability, so it is over once nothing is left to move. */
 export const drains: OperationSource = {
   kind: "drain",
   running: (view) =>
     view.nodes.all().flatMap((node) => {
       const waiting = isDrained(node) ? remainingWork(view, node) : undefined;
       if (waiting === undefined) return [];
-      const spec = { ...node.spec, availability: NodeSpec_Availability.ACTIVE, drainForce: false };
+      const availability = node.drainStart?.earlierAvailability ?? NodeSpec_Availability.ACTIVE;
+      const spec = { ...node.spec, availability, drainForce: false };
       const request = { id: node.id, version: node.meta.version, spec };
       // A forced drain has ordered all tasks to stop, which cannot be taken back.
       const cancel = node.spec.drainForce ? undefined : ({ method: "updateNode", request } as const);
@@ -98,7 +99,14 @@ function isDrained({ spec }: NormalizedNode): boolean {
 
 function describedDrain(node: NormalizedNode): Described {
   const name = nodeName(node);
-  return { key: node.id, subjects: [subject("node", name)], summary: `node ${name} is being drained` };
+  const { author, startedAtMs } = node.drainStart ?? {};
+  return {
+    key: node.id,
+    subjects: [subject("node", name)],
+    summary: `node ${name} is being drained`,
+    author,
+    startedAtMs,
+  };
 }
 
 function remainingWork(view: ReadTx, node: NormalizedNode): string | undefined {

@@ -159,9 +159,9 @@ export class Store implements ReplayTarget {
     }
   }
 
-  #begin(atMs: UnixMs): WriteTx {
+  #begin(atMs: UnixMs, { author }: Origin = {}): WriteTx {
     const levels = { features: this.#features, gate: this.#gate };
-    return this.#transactions.begin({ version: this.#view.version, atMs, levels });
+    return this.#transactions.begin({ version: this.#view.version, atMs, author, levels });
   }
 
   /** Captures the committed state and returns it as lazily encoded chunks, which `restore` reads concatenated. */
@@ -235,7 +235,7 @@ export class Store implements ReplayTarget {
     if (proposer === undefined) throw notAppliedError("this manager is not accepting changes right now");
     const transactions = this.#transactions;
     const atMs = this.#now();
-    const tx = this.#begin(atMs);
+    const tx = this.#begin(atMs, origin);
     let answer: T;
     try {
       answer = fn(tx);

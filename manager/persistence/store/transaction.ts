@@ -13,7 +13,7 @@ import { approximateBytes } from "./size.ts";
 import { KIND_NAMES, type Kind, type Objects } from "./kinds.ts";
 import { type LevelGate, OPEN_GATE } from "./level-gate.ts";
 import type { Tables } from "./tables.ts";
-import type { WriteTx, Writes, WritesByKind } from "./tx.ts";
+import { LEADER_AUTHOR, type WriteTx, type Writes, type WritesByKind } from "./tx.ts";
 
 /** The version of an uncommitted object. No client can have it, so an update that specifies a version is rejected. */
 export const PENDING_VERSION = -1;
@@ -43,6 +43,7 @@ interface Touched {
 interface Beginning {
   readonly version: number;
   readonly atMs: UnixMs;
+  readonly author?: string | undefined;
   /** Omit for a state that no other manager shares. */
   readonly levels?: Levels;
 }
@@ -69,11 +70,12 @@ export class Transactions {
     this.tx = this.#buildTx();
   }
 
-  begin({ version, atMs, levels }: Beginning): WriteTx {
+  begin({ version, atMs, author = LEADER_AUTHOR, levels }: Beginning): WriteTx {
     assert(!this.#open, "a transaction is over before the next one begins");
     this.#levels = levels ?? { features, gate: OPEN_GATE };
     this.tx.version = version;
     this.tx.atMs = atMs;
+    this.tx.author = author;
     this.#steps = [];
     this.#touched = new Map();
     this.tx.changeCount = 0;
@@ -113,6 +115,7 @@ export class Transactions {
       ...this.#writers(),
       version: 0,
       atMs: 0,
+      author: LEADER_AUTHOR,
       changeCount: 0,
       looks: 0,
       looked: (count) => {

@@ -45,11 +45,16 @@ export interface Writes<T> {
   remove(id: string): void;
 }
 
+/** The author of a transaction that no call has made. */
+export const LEADER_AUTHOR = "the leader";
+
 export interface WriteTx extends WritesByKind {
   /** Index of the last committed transaction. */
   readonly version: number;
   /** The timestamp for everything that this transaction writes. */
   readonly atMs: UnixMs;
+  /** The caller on whose behalf it writes, or LEADER_AUTHOR. It is for display, and grants nothing. */
+  readonly author: string;
   /** Number of objects written so far. */
   readonly changeCount: number;
   /** Number of objects visited so far, as reported through `looked`. It limits a run in addition to its changes. */

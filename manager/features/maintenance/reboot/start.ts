@@ -98,7 +98,13 @@ function begin(
   { random }: RebootDeps,
   plan: { readonly steps: readonly MaintenanceStep[]; readonly reboot: Partial<Reboot> },
 ): Maintenance {
-  const maintenance = Maintenance.create({ ...plan, id: newId(random), startedAtMs: tx.atMs, sinceMs: tx.atMs });
+  const maintenance = Maintenance.create({
+    ...plan,
+    id: newId(random),
+    author: tx.author,
+    startedAtMs: tx.atMs,
+    sinceMs: tx.atMs,
+  });
   setMaintenance(tx, maintenance);
   return maintenance;
 }

@@ -59,7 +59,11 @@ export function startUpgrade(
   const workers = outdated.filter((node) => !isManager(node));
   const ordered = new Set([...workers.slice(0, 1), ...managers, ...workers, ...nodes]);
   const steps = [...ordered].map((node) => newStep(tx, node, version));
-  const maintenance = { ...Maintenance.create({ id, startedAtMs: tx.atMs, sinceMs: tx.atMs }), upgrade, steps };
+  const maintenance = {
+    ...Maintenance.create({ id, author: tx.author, startedAtMs: tx.atMs, sinceMs: tx.atMs }),
+    upgrade,
+    steps,
+  };
   const warnings: WarningText[] = [];
   if (managers.length > 0 && nodes.filter(isManager).length < 3)
     warnings.push(

@@ -15,6 +15,7 @@ import type { Store } from "../../../persistence/store/store.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { WorkerLoop } from "../../../persistence/store/worker-loop.ts";
 import type { GroupLog } from "../../../persistence/replication/group-log.ts";
+import { withNodeSpec } from "../../nodes/starts.ts";
 import { advanceReplacement } from "./advance.ts";
 import { startReplacement } from "./start.ts";
 import type { Step } from "./step.ts";
@@ -116,7 +117,7 @@ function write(tx: WriteTx, { demoteId = "", promoteId = "", status }: Step): vo
     [demoteId, NodeRole.WORKER],
   ] as const) {
     const node = tx.nodes.get(id);
-    if (node !== undefined && node.spec.role !== role) tx.nodes.update({ ...node, spec: { ...node.spec, role } });
+    if (node !== undefined && node.spec.role !== role) tx.nodes.update(withNodeSpec(tx, node, { ...node.spec, role }));
   }
   const cluster = theCluster(tx);
   const before = cluster.managers ?? ManagerPolicyStatus.create();

@@ -91,6 +91,7 @@ export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunResto
       groupId,
       services,
       needs,
+      author: tx.author,
       phaseAtMs: tx.atMs,
     }),
   );

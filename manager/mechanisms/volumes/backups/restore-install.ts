@@ -60,7 +60,7 @@ export function install(tx: WriteTx, installation: Installation): VolumeRestoreS
     // Until the node reports the copy, the next command would find the volume busy.
     const reportedAtMs = stalls.deadline({ fromMs: phaseAtMs, limitMs: REPORT_MS });
     if (copy.disk?.epoch !== epoch && !isLost(tx, nodeId) && now < reportedAtMs) return reportedAtMs;
-    activateCopy(tx, copy, { stagedId: id, services, now, assigned: work });
+    activateCopy(tx, copy, { stagedId: id, services, now, assigned: work, author: restore.author });
     return { error: "" };
   }
   if (error !== "" && work.stagedId !== WITHDRAWN) {

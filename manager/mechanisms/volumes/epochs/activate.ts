@@ -28,6 +28,8 @@ export interface ActivateOptions {
   /** Copies that this one replaces, besides the homes of `services`: the source of a move that no service uses. */
   readonly replaces?: readonly NormalizedVolumeCopy[];
   readonly undoneEpoch?: number;
+  /** The author of the move or restore that it completes. The default is the transaction's. */
+  readonly author?: string | undefined;
 }
 
 /**
@@ -35,7 +37,7 @@ export interface ActivateOptions {
  * are retired. Tasks wait until `awaitsActivation` is false. A pass first checks `tx.fits` with `activationWrites`.
  */
 export function activateCopy(tx: WriteTx, copy: NormalizedVolumeCopy, options: ActivateOptions): VolumeActivation {
-  const { activation, copies } = plan(tx, copy, options);
+  const { activation, copies } = plan(tx, { ...copy, activationAuthor: options.author ?? tx.author }, options);
   for (const { id } of copies.flatMap((each) => epochJobsOf(tx, each))) tx.volumeJobs.remove(id);
   putCopies(tx, copies);
   tx.volumeJobs.create(activateJob(copy, activation));

@@ -60,7 +60,11 @@ function overtaken(
 }
 
 function asExpected(copy: NormalizedVolumeCopy): NormalizedVolumeCopy {
-  return { ...copy, activation: { lineage: lineageOf(copy), epoch: epochOf(copy), stagedId: "", overwrite: false } };
+  return {
+    ...copy,
+    activationAuthor: undefined,
+    activation: { lineage: lineageOf(copy), epoch: epochOf(copy), stagedId: "", overwrite: false },
+  };
 }
 
 function isActive(copy: NormalizedVolumeCopy): boolean {

@@ -94,7 +94,7 @@ export class FailoverPass implements Pass {
     if (next !== undefined) tx.volumes.update(next);
     if (ended !== undefined) tx.volumeJobs.remove(ended.id);
     if (lease !== undefined) createJob(tx, lease);
-    if (move !== undefined) tx.volumeMoves.create(move);
+    if (move !== undefined) tx.volumeMoves.create({ ...move, author: tx.author });
     return true;
   }
 }

@@ -28,7 +28,13 @@ export function commitMove(
   for (const name of move.volumes) {
     const old = copyOn(tx, source, name);
     const stagedId = stagedIdFor(move, name);
-    activateCopy(tx, copyOn(tx, target, name), { services: old.homeOf, replaces: [old], stagedId, now });
+    activateCopy(tx, copyOn(tx, target, name), {
+      services: old.homeOf,
+      replaces: [old],
+      stagedId,
+      now,
+      author: move.author,
+    });
   }
   return { ...inPhase(move, VolumeMove_Phase.STARTING, now), committed: true };
 }

@@ -14,6 +14,7 @@ import {
   type Described,
   type OperationSource,
   type Outcome,
+  SCHEDULE_AUTHOR,
   type Subject,
   subject,
 } from "../../../operations/source.ts";
@@ -31,7 +32,7 @@ export const backups: OperationSource = {
         return {
           ...describedBackup(view, state),
           startedAtMs: state.startedAtMs,
-          author: state.manual === undefined ? "a schedule" : "",
+          author: state.manual === undefined ? SCHEDULE_AUTHOR : state.manual.author,
           waiting: job === undefined ? "" : `node ${nodeNameOf(view.nodes, job.nodeId)}`,
         };
       }),
@@ -81,9 +82,9 @@ export const restores: OperationSource = {
       .map((restore) => ({ ...describedRestore(restore), outcome: outcomeOf(restore) })),
 };
 
-function describedRestore({ hostname, id, meta, volume }: NormalizedVolumeRestore): Described {
+function describedRestore({ author, hostname, id, meta, volume }: NormalizedVolumeRestore): Described {
   const summary = `volume ${volume} is being restored from a backup`;
-  return { key: id, subjects: volumeOn({ volume, hostname }), summary, startedAtMs: meta.createdAtMs };
+  return { key: id, subjects: volumeOn({ volume, hostname }), summary, author, startedAtMs: meta.createdAtMs };
 }
 
 export const restoreTests: OperationSource = {
@@ -110,8 +111,8 @@ export const restoreTests: OperationSource = {
       ),
 };
 
-function describedTest({ volume }: NormalizedRestoreTest, { hostname, id }: RestoreTestRun): Described {
-  return { key: id, subjects: volumeOn({ volume, hostname }), summary: `volume ${volume} is being tested` };
+function describedTest({ volume }: NormalizedRestoreTest, { author, hostname, id }: RestoreTestRun): Described {
+  return { key: id, subjects: volumeOn({ volume, hostname }), summary: `volume ${volume} is being tested`, author };
 }
 
 function volumeOn({ hostname, volume }: { readonly volume: string; readonly hostname: string }): readonly Subject[] {

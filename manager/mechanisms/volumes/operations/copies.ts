@@ -27,6 +27,7 @@ import { convertJobOf, pendingConversionOf } from "../conversion/jobs.ts";
 import { hostOf } from "../copies.ts";
 import { activationErrorOf } from "../epochs/jobs.ts";
 import { pendingGrowthOf, sizeCheckOf, sizeOf } from "../replicas/size-check.ts";
+import { sizeAuthorOf } from "./size-author.ts";
 
 type Copy = NormalizedVolumeCopy;
 
@@ -60,6 +61,7 @@ function describedActivation(view: ReadTx, copy: Copy, epoch: number): Described
     key: `${copy.name}/${copy.activation?.lineage}/${epoch}`,
     subjects: subjectsOf(view, copy),
     summary: `volume ${copy.name} is being activated on ${copy.hostname}`,
+    author: epoch === copy.activation?.epoch ? copy.activationAuthor : undefined,
     startedAtMs: epoch * 1_000,
   };
 }
@@ -96,6 +98,7 @@ export const growths: OperationSource = {
       const job = (isAborted ? failedGrowthsOf(view, copy)[0] : undefined) ?? pending;
       return {
         ...describedGrowth(view, copy, sizeOf(job)),
+        author: sizeAuthorOf(view, copy.name),
         startedAtMs: pending.meta.createdAtMs,
         waiting: `node ${hostOf(view, copy)}`,
         cancel: cancelCall("growth", copy),
@@ -129,6 +132,7 @@ export const conversions: OperationSource = {
       const { final } = job.work.value;
       return {
         ...describedConversion(view, copy),
+        author: sizeAuthorOf(view, copy.name),
         startedAtMs: job.meta.createdAtMs,
         waiting: final ? "the final copy" : "the copy",
         cancel: final ? undefined : cancelCall("conversion", copy),

@@ -41,7 +41,10 @@ export const moves: OperationSource = {
  * The subjects are all its volumes, and the target once it is chosen. The volumes may belong to different stacks, and
  * only subjects are filtered for a reader, so the summary names a volume only if it is the only one or was asked about.
  */
-function described({ drain, id, meta, targetHostname, volumes }: NormalizedVolumeMove, about?: string): Described {
+function described(
+  { author, drain, id, meta, targetHostname, volumes }: NormalizedVolumeMove,
+  about?: string,
+): Described {
   const name = about ?? (volumes.length === 1 ? volumes[0] : undefined);
   const moved = name === undefined ? "several volumes are" : `volume ${name} is`;
   const target = targetHostname === "" ? [] : [subject("node", targetHostname)];
@@ -49,7 +52,7 @@ function described({ drain, id, meta, targetHostname, volumes }: NormalizedVolum
     key: id,
     subjects: [...volumes.map((each) => subject("volume", each)), ...target],
     summary: `${moved} being moved to ${targetHostname || "another node"}`,
-    author: drain ? "a drain" : "",
+    author: drain ? "a drain" : author,
     startedAtMs: meta.createdAtMs,
   };
 }

@@ -18,6 +18,7 @@ import { type TestPlan, planTest, testsRunningOn } from "./plan.ts";
 import { putTest, withResult } from "./runs.ts";
 import { backupStateOf, hasAdminSchedule, rescheduled, serviceScheduleOf } from "./schedules.ts";
 import { volumeBlocker } from "../operations/sources.ts";
+import { SCHEDULE_AUTHOR } from "../../../operations/source.ts";
 
 /** Scheduled tests wait while this many run, or any on their node. */
 const RUNNING_MAX = 4;
@@ -108,7 +109,7 @@ function startIfDue(step: Step, test: NormalizedRestoreTest, spec: RestoreTestSp
   if (testsRunningOn(tx, plan.node.id) > 0) return null;
   if (!tx.fits(limit, [test, plan.job])) return now;
   createJob(tx, plan.job);
-  tx.restoreTests.update({ ...test, running: plan.run });
+  tx.restoreTests.update({ ...test, running: { ...plan.run, author: SCHEDULE_AUTHOR } });
   return now;
 }
 

@@ -6,6 +6,7 @@ import { rebootDriver } from "../../../../manager/features/maintenance/reboot/dr
 import { type RebootDeps, startReboot } from "../../../../manager/features/maintenance/reboot/start.ts";
 import type { Leader } from "../../../../manager/features/maintenance/run.ts";
 import { ManagerReplacer } from "../../../../manager/lifecycle/membership/replacement/replacer.ts";
+import { authoredStore, withAuthors } from "../../../../manager/mechanisms/calls/authors.ts";
 import { createRoot } from "../../../../manager/mechanisms/ca/authority.ts";
 import { prepareRotation } from "../../../../manager/mechanisms/ca/rotation.ts";
 import { theCluster } from "../../../../manager/persistence/store/lookups.ts";
@@ -44,7 +45,7 @@ export class OperationsCluster extends BackupCluster {
   readonly #clock = { ...systemClock, now: () => this.nowMs, monotonicMs: () => this.nowMs };
 
   readonly #reboots: () => RebootDeps = () => ({
-    store: this.store,
+    store: authoredStore(this.store, "m1"),
     random: this.#random,
     leaderId: "m1",
     operations: CATALOG.operations,
@@ -52,19 +53,25 @@ export class OperationsCluster extends BackupCluster {
     workloadsOf: () => Promise.resolve(Workloads.create()),
   });
 
-  readonly control: ClusterControl = {
+  readonly control: ClusterControl = withAuthors({
     ...createControl({
       ...this.deps,
+      store: authoredStore(this.store, "m1"),
+      leaderId: "m1",
       clock: this.#clock,
       prepareRotation: (current, request) =>
         prepareRotation({ clock: systemClock, random: this.#random }, current, request),
     }),
     startReboot: (request, { signal }) => startReboot(this.#reboots(), request, signal),
-  };
+  } satisfies ClusterControl);
 
   /** `plain` lists the sides whose volume has no size. Each volume has a backup. */
-  static async start(plain: readonly Side[] = []): Promise<OperationsCluster> {
+  static async start(
+    plain: readonly Side[] = [],
+    { level }: { readonly level?: number } = {},
+  ): Promise<OperationsCluster> {
     const cluster = new OperationsCluster();
+    if (level !== undefined) cluster.#holdAt(level);
     for (const id of ["d", "e", "f", "g", "h", ...MANAGERS]) cluster.addNode(id);
     for (const { id } of cluster.view.nodes.all()) cluster.#equip(id);
     const root = { caCertPem: Buffer.from(ROOT.certPem), caKeyPem: Buffer.from(ROOT.keyPem), caDigest: ROOT.caDigest };
@@ -115,6 +122,16 @@ export class OperationsCluster extends BackupCluster {
       this.nowMs += ms;
       await new ManagerReplacer(options).step(LOCAL.signal);
     }
+  }
+
+  /** As beside older managers. An update cannot lower the level, so the cluster object is created again. */
+  #holdAt(level: number): void {
+    const cluster = theCluster(this.view);
+    this.commit((tx) => tx.clusters.remove(cluster.id));
+    this.commit((tx) => tx.clusters.create({ ...cluster, needsLevel: level, migratedLevel: undefined }));
+    this.store.attach(this.proposer, {
+      rejection: (feature) => (feature.level > level ? `${feature.what} needs newer managers` : undefined),
+    });
   }
 
   #members(): ReturnType<Leader["members"]> {
