@@ -197,7 +197,14 @@ export const FEATURES: readonly Feature[] = [
   {
     level: 5,
     what: "the cancellation of an operation",
-    fields: ["VolumeRestore.isCancelled?", "RestoreTestRun.isCancelled?", "Maintenance.isCancelled?"],
+    fields: [
+      "VolumeRestore.isCancelled?",
+      "RestoreTest.running.isCancelled?",
+      "RestoreTest.ended.isCancelled?",
+      "RestoreTest.passed.isCancelled?",
+      "RestoreTest.failed.isCancelled?",
+      "Cluster.maintenance.isCancelled?",
+    ],
     otherwise: "store",
   },
   { level: 5, what: "--anonymous-volumes", fields: ["ServiceSpec.anonymousVolumes?"], otherwise: "refuse" },
