@@ -16,6 +16,7 @@ import { withMeta } from "../../../../../proto/model/service/stack.ts";
 import { memoryStore } from "../../../../support/manager/cluster-state.ts";
 import { backupState, homeCopy, replicaCopy, volumeMove } from "../../../../support/fixtures/volume-activity.ts";
 import type { Body } from "../../../../support/fixtures/webhooks.ts";
+import { CATALOG } from "../../../../../manager/features/catalog.ts";
 
 const MINUTE_MS = 60_000;
 
@@ -24,7 +25,9 @@ class Leader {
   nowMs = Date.UTC(2030, 0, 1);
   readonly store: Store = memoryStore({ ...systemClock, now: () => this.nowMs });
   #ids = 0;
-  readonly #passes = [AlertPass, AnnouncePass].map((Pass) => new Pass(() => `id${(this.#ids += 1)}`));
+  readonly #passes = [AlertPass, AnnouncePass].map(
+    (Pass) => new Pass(() => `id${(this.#ids += 1)}`, CATALOG.alertChecks),
+  );
 
   static async hooked(): Promise<Leader> {
     const leader = new Leader();

@@ -135,6 +135,7 @@ test("a deployer with many stacks leaves room for the files of others", async ()
   const cluster = new StackCluster();
   const deps = {
     operations: CATALOG.operations,
+    reports: {},
     store: cluster.fake.store,
     clock: systemClock,
     random: seededRandom(2),

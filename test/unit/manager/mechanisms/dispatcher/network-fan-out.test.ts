@@ -131,6 +131,8 @@ test("a node that registers with a new leader costs the other nodes nothing", as
 
 test("the send queue yields between slices, keeps the order, and delays no message for more than 2 s", async () => {
   const clock = new ManualClock();
+  // Even a sleep of no time waits for the test here, so that the first slice can be counted.
+  clock.sleep = (ms) => new Promise((resolve) => void clock.after(ms, resolve));
   const queue = new SendQueue(clock);
   const all = Array.from({ length: 4_000 }, (_, index) => index);
   const sent: number[] = [];
