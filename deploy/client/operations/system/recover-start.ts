@@ -66,12 +66,15 @@ function lostVolumeWarnings({ volumes }: Recovery): readonly WarningText[] {
 }
 
 function question(isRehearsal: boolean): WarningText {
-  return asWarning(
-    "recovery-plan",
-    isRehearsal
-      ? "WARNING! The services will start with their real secrets, and can reach whatever this host can."
-      : "WARNING! Old nodes that still run keep their containers, but cannot connect again. Shut them down first.",
-  );
+  return isRehearsal
+    ? asWarning(
+        "recovery-plan",
+        "WARNING! The services will start with their real secrets, and can reach whatever this host can.",
+      )
+    : asWarning(
+        "recovery-plan",
+        "WARNING! Old nodes that still run keep their containers, but cannot connect again. Shut them down first.",
+      );
 }
 
 /** Makes the leader retry the volumes that failed. */
