@@ -117,7 +117,7 @@ test("an update goes one slot at a time, each task stopped before its successor 
 test("a drain that cannot finish is listed as an operation until it is cancelled, and a wait outlasts an update", async () => {
   // Every node uses the host port, so the task of w1 has nowhere to go.
   await lab.run("node", "update", "--availability", "drain", "w1");
-  assert.match(await lab.run("operation", "ls"), /^drain-\w{8} +drain +node w1 +1 task to /m);
+  assert.match(await lab.run("operation", "ls"), /^drain-\w{8} +drain +node w1 +root on m1 +\w.* ago +1 task to /m);
   const id = (await lab.run("operation", "ls", "-q", "--filter", "node=w1")).trim();
   assert.equal(await lab.run("operation", "cancel", id), `${id}\n`);
   const cancelled = await lab.tsswarm("m1", ["operation", "wait", id]);

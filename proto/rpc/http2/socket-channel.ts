@@ -12,7 +12,7 @@ import { type Call, type Session, clientOf, responsesOf } from "./calls.ts";
 export class SocketChannel {
   readonly path: string;
   #session: (Session & { readonly socket: Socket }) | undefined;
-  #activeCalls = 0;
+  readonly #activeCalls = new Set<Call>();
   #isClosed = false;
 
   /** `path` must be absolute. */
@@ -32,12 +32,19 @@ export class SocketChannel {
 
   async *#responses(call: Call): AsyncGenerator {
     if (this.#isClosed) throw new SwarmError("Cancelled", "the connection was closed");
-    this.#activeCalls++;
+    const { signal } = call.options;
+    const end = (): void => {
+      signal.removeEventListener("abort", end);
+      this.#activeCalls.delete(call);
+      this.#releaseIfIdle();
+    };
+    this.#activeCalls.add(call);
+    // A caller may abort a stream and never read it again, in which case the `finally` below never runs.
+    signal.addEventListener("abort", end);
     try {
       yield* responsesOf(call, () => Promise.resolve(this.#connect()));
     } finally {
-      this.#activeCalls--;
-      this.#releaseIfIdle();
+      end();
     }
   }
 
@@ -56,7 +63,7 @@ export class SocketChannel {
 
   /** A script need not close its client, so an idle connection must not keep the process alive. */
   #releaseIfIdle(): void {
-    if (this.#activeCalls > 0) return;
+    if (this.#activeCalls.size > 0) return;
     if (this.#isClosed) this.#session?.client.close();
     else this.#session?.socket.unref();
   }

@@ -251,3 +251,18 @@ test("a script that does not close its channel waits for its calls, and then exi
   const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", script, f.path]);
   assert.equal(stdout, "a\nb\n");
 });
+
+test("a stream that is aborted between two reads does not keep the process alive", async (t) => {
+  const f = new Fixture(t, "node:http2");
+  await f.serve({ stream: waiting().stream });
+  const script = `
+    import { SocketChannel } from "${import.meta.resolve("../../../../proto/rpc/http2/socket-channel.ts")}";
+    const stream = { path: "/test/Stream", responseStream: true, requestSerialize: Buffer.from, responseDeserialize: String };
+    const channel = new SocketChannel(process.argv[1]);
+    const watching = new AbortController();
+    await channel.client({ stream }).stream("a", watching)[Symbol.asyncIterator]().next();
+    watching.abort();
+    channel.close();`;
+  const run = promisify(execFile)(process.execPath, ["--input-type=module", "-e", script, f.path], { timeout: 15_000 });
+  await assert.doesNotReject(run);
+});
