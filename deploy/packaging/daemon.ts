@@ -27,9 +27,9 @@ const lazyBuiltins: Plugin = {
   },
 };
 
-/** The generated codecs and the packages that every daemon loads. */
+/** The generated codecs, the object model and the packages that every daemon loads. */
 const ALWAYS_LOADED =
-  /\/proto\/gen\/[^/]+\.ts$|\/node_modules\/(@grpc|@bufbuild|async-mutex|commander|dns-packet|ipaddr\.js)\/.+\.js$/;
+  /\/proto\/(gen|model)\/.+\.ts$|\/node_modules\/(@grpc|@bufbuild|async-mutex|commander|dns-packet|ipaddr\.js)\/.+\.js$/;
 
 /** Those are a large part of a daemon, and their variables' names add nothing to a stack trace. */
 const shortVariables: Plugin = {
