@@ -1,7 +1,7 @@
 // Runs the CLI as deploy/packaging/command.ts has packed it: one script per source file or npm package, each with its V8
 // code cache. As with `import defer`, a module is loaded when one of its exports is first used.
-// It is written by hand because Node's own loader and compile cache add 15 ms to `service ls` at best, and 45 ms with an
-// ordinary bundle. node:http2 already takes the 15 ms that the CLI may lose.
+// It is written by hand because an ordinary bundle with Node's compile cache loads far more than startup.test.ts allows,
+// and nearly doubles the time of `service ls`. Decision 0066 in docs/internals/decisions compares the alternatives.
 
 import { Script } from "node:vm";
 import { openPack } from "./pack.ts";
