@@ -24,10 +24,11 @@ export function operationHandlers(
     listOperations: () => Promise.try(() => ({ operations: listOperations(operations, store.view()) })),
     getOperation: ({ ref }) => Promise.try(() => findOperation(operations, store.view(), ref).operation),
     async cancelOperation({ ref }, context) {
-      const { method, request } = cancelCallOf(operations, store.view(), ref);
+      const found = findOperation(operations, store.view(), ref);
+      const { method, request } = cancelCallOf(found);
       if (context.user !== undefined) requirePermission(context.user, CONTROL_PERMISSIONS[method]);
       await invoke(control(), { name: method, input: request, context });
-      return {};
+      return { id: found.operation.id, kind: found.operation.kind };
     },
   };
 }

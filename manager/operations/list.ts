@@ -12,7 +12,7 @@ const REF_LENGTH_MAX = 64;
 const LISTED_MAX = 1_000;
 const SUBJECTS_MAX = 40;
 
-interface Found {
+export interface Found {
   readonly operation: Operation;
   readonly cancel?: CancelCall | undefined;
 }
@@ -39,8 +39,7 @@ export function findOperation(operations: Operations, view: ReadTx, ref: string)
 }
 
 /** Throws FailedPrecondition if the operation has ended or cannot be cancelled. */
-export function cancelCallOf(operations: Operations, view: ReadTx, ref: string): CancelCall {
-  const { cancel, operation } = findOperation(operations, view, ref);
+export function cancelCallOf({ cancel, operation }: Found): CancelCall {
   if (cancel !== undefined) return cancel;
   const { id, state, summary } = operation;
   throw preconditionError(

@@ -45,9 +45,9 @@ export function auditedControl(
       return response;
     },
     cancelOperation: async (request, context) => {
+      const response = await control.cancelOperation(request, context);
+      const { id, kind } = response;
       // The leader calls endMaintenance itself, so the entry above is not written.
-      const { id, kind } = await control.getOperation(request, context);
-      const response = await control.cancelOperation({ ref: id }, context);
       if (kind === "upgrade" || kind === "reboot")
         await deps.audit.operation(context.caller, { action: kind, target: id, detail: "cancel" });
       return response;

@@ -95,7 +95,7 @@ test("a deployer sees and cancels their own stack's deploy, but neither another'
   const own = deployerControl(deps, user);
   await assert.rejects(own.cancelOperation({ ref: foreign }, context), { code: "NotFound" });
   await assert.rejects(own.cancelOperation({ ref: "reboot-" }, context), { code: "PermissionDenied" });
-  await own.cancelOperation({ ref }, context);
+  assert.deepEqual(await own.cancelOperation({ ref }, context), { id: ref, kind: "deploy" });
   assert.equal((await ended(cluster, ref)).state, State.CANCELLED);
 });
 
