@@ -159,6 +159,7 @@ before(async () => {
   for (const line of [`${deploy} --plan`, `stack diff -c ${FILE} bank`, `up --plan -f ${FILE} -p bank`])
     assert.match(await run(line, { version: 2 }), /env\[PASSWORD\]: <hidden>/, line);
   await run(`${deploy} -d`, { version: 2 });
+  await run("operation wait");
   await run("stack wait bank");
   await run("service rollback -d bank_web");
   await lab.until((view) => view.wanted("bank_web").find(({ spec }) => spec.container.env[0]?.endsWith("-1")));

@@ -24,7 +24,7 @@ export const READS: readonly string[] = lines(`
 export const MAY_FAIL: readonly string[] = lines(`
   doctor, doctor --cluster, whatif --each, node reboot --plan w1, service pause bank_web, service resume bank_web,
   service promote bank_web, stack cancel bank, stack expire bank, route retry bank.test, sso inspect, swarm webhook test,
-  system recover, system upgrade --status, secret rm bank_key, network rm bank_default`);
+  system recover, system upgrade --status, operation cancel deploy-, secret rm bank_key, network rm bank_default`);
 
 /** The values are what their owner asks these for. The control run uses some. */
 const SHOW_VALUES = lines(`inspect, stack config, service inspect, container inspect, container top, capsule inspect`);
