@@ -17,6 +17,9 @@ import { passphraseFlag } from "../cluster/support/passphrase.ts";
 
 const mixed = await MixedLab.open({ name: "hold", managers: 1, workers: 1 });
 const { lab } = mixed;
+// The database waits until the former manager is down, which takes six heartbeat periods. With the lab's long period,
+// that is as long as the test's time limit.
+await mixed.earlier("m1", "swarm", "update", "--dispatcher-heartbeat", "5s");
 const onManager = ["--name", "dead", "--constraint", "node.role==manager", ...QUICK, DEMO];
 await mixed.earlier("m1", "service", "create", "-d", ...onManager);
 const dead = await running(lab, "dead");
