@@ -15,6 +15,7 @@ const { lab } = faults;
 /** One service from each stage. */
 const STAGES = ["db", "migrate", "cache", "api", "web"];
 const releases = { last: 0, good: 0 };
+const DEPLOY = ["stack", "deploy", "--allow", `fs.read=${lab.scratch}`, "-c", "-"];
 
 function service(name: string, isBroken: boolean): object {
   const common = {
@@ -37,7 +38,7 @@ async function deploy(broken: string, meanwhile?: () => Promise<void>): Promise<
   await writeFile(file, `password ${releases.last}`);
   const services = Object.fromEntries(Object.keys(SHOP).map((name) => [name, service(name, name === broken)]));
   const input = JSON.stringify({ services, secrets: { password: { file } } });
-  const command = lab.tsswarm(lab.entryNode, ["stack", "deploy", "-c", "-", "shop"], { input, timeoutMs: 300_000 });
+  const command = lab.tsswarm(lab.entryNode, [...DEPLOY, "shop"], { input, timeoutMs: 300_000 });
   const [ran] = await Promise.all([command, meanwhile?.()]);
   assert.equal(ran.code, broken === "" ? 0 : 1, ran.stdout + ran.stderr);
   if (broken === "") releases.good = releases.last;
@@ -102,7 +103,7 @@ test("more configs than one message holds reach the leader through another manag
   const names = ["a", "b", "c", "d", "e", "f"];
   const configs = Object.fromEntries(names.map((name) => [name, { file }]));
   const input = JSON.stringify({ configs, services: { web: { image: "tsswarm/demo:1", configs: names } } });
-  const ran = await lab.tsswarm(await faults.follower(), ["stack", "deploy", "-c", "-", "large"], { input });
+  const ran = await lab.tsswarm(await faults.follower(), [...DEPLOY, "large"], { input });
   assert.equal(ran.code, 0, ran.stderr);
   assert.equal(await lab.run("exec", "large_web.1", "sh", "-c", "cat /[a-f] | wc -c"), "6144000\n");
   await lab.run("stack", "rm", "large");
