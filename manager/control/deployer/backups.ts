@@ -9,8 +9,6 @@ import { denied, ownsStack, requireStack } from "../../../proto/model/users/perm
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { shortBackupId } from "../../../proto/model/volume/backup-health.ts";
 import { backupHandlers } from "../../features/volume-backups/handlers.ts";
-import { RepositoryActivity } from "../../features/volume-backups/repository/activity.ts";
-import type { TermBasics } from "../../mechanisms/registration/feature.ts";
 import type { BackupAccess, BackupDeps } from "../../features/volume-backups/types.ts";
 import type { ClusterControl } from "../../mechanisms/calls/cluster-control.ts";
 import { liveServiceNamed } from "../../persistence/store/lookups.ts";
@@ -47,12 +45,8 @@ const OWN_METHODS = [
 type OwnHandlers = Pick<ClusterControl, (typeof OWN_METHODS)[number]>;
 
 /** `deps.store` is unguarded, because these handlers check the user in each transaction. */
-export function ownBackups(
-  deps: BackupDeps & NodeQueryDeps & Pick<TermBasics, "termState">,
-  user: NormalizedUser,
-): OwnHandlers {
-  const repositoryActivity = deps.termState.of(RepositoryActivity);
-  const handlers = backupHandlers({ ...deps, repositoryActivity, backupAccess: accessOf(deps, user) });
+export function ownBackups(deps: BackupDeps & NodeQueryDeps, user: NormalizedUser): OwnHandlers {
+  const handlers = backupHandlers({ ...deps, backupAccess: accessOf(deps, user) });
   return Object.fromEntries(OWN_METHODS.map((name) => [name, handlers[name]])) as OwnHandlers;
 }
 

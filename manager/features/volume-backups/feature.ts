@@ -1,14 +1,10 @@
 // Registers the passes, calls and alerts that back up volumes, restore them and test their backups.
 
-import type { PassBasics, TermBasics, FeatureHandlers } from "../../mechanisms/registration/feature.ts";
+import type { PassBasics } from "../../mechanisms/registration/feature.ts";
 import type { StagedPasses } from "../../mechanisms/registration/stages.ts";
 import { VolumeRestorePass } from "../../mechanisms/volumes/backups/restore-pass.ts";
 import { BackupPass } from "../../mechanisms/volumes/backups/backup-pass.ts";
 import { RestoreTestPass } from "../../mechanisms/volumes/restore-tests/pass.ts";
-import type { BackupDeps } from "./types.ts";
-import type { NodeQueryDeps } from "../../mechanisms/calls/query-nodes.ts";
-import { backupHandlers } from "./handlers.ts";
-import { RepositoryActivity } from "./repository/activity.ts";
 import type { Operations } from "../../operations/blockers.ts";
 import { backups, restoreTests, restores } from "../../mechanisms/volumes/operations/backups.ts";
 
@@ -20,9 +16,7 @@ export function passes({ newId }: PassBasics): StagedPasses {
   };
 }
 
-export function handlers(deps: BackupDeps & NodeQueryDeps & TermBasics): FeatureHandlers {
-  return backupHandlers({ ...deps, repositoryActivity: deps.termState.of(RepositoryActivity) });
-}
+export { backupHandlers as handlers } from "./handlers.ts";
 
 export const operations: Operations = [backups, restores, restoreTests];
 

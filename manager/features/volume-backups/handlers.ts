@@ -22,7 +22,8 @@ import { currentCopies, sourceOf } from "../../mechanisms/volumes/backups/source
 import { UNSCHEDULED_MAX } from "../../mechanisms/volumes/backups/states.ts";
 import { hostOf } from "../../mechanisms/volumes/copies.ts";
 import type { ClusterControl } from "../../mechanisms/calls/cluster-control.ts";
-import { paginate, yieldBetweenPages } from "../../../proto/rpc/pages.ts";
+import { paginate } from "../../../proto/rpc/pages.ts";
+import { paged } from "../../mechanisms/calls/handlers.ts";
 import { findNode } from "../../lifecycle/nodes/nodes.ts";
 import type { NodeQueryDeps } from "../../mechanisms/calls/query-nodes.ts";
 import { addDestination, listDestinations, removeDestination, updateDestination } from "./destinations.ts";
@@ -59,15 +60,13 @@ export function backupHandlers(deps: BackupDeps & NodeQueryDeps): Pick<ClusterCo
   return {
     addBackupDestination: (request, context) => addDestination(deps, request, context),
     updateBackupDestination: (request, context) => updateDestination(deps, request, context),
-    listBackupDestinations: (_request, context) =>
-      yieldBetweenPages(listDestinations(store.view(), context), { clock, signal: context.signal }),
+    listBackupDestinations: paged(clock, (_request, context) => listDestinations(store.view(), context)),
     removeBackupDestination: ({ ref }, context) => removeDestination(deps, ref, context),
     maintainBackupDestination: (request, { signal }) => runHousekeeping(deps, request, signal),
     setBackupSchedule: (request) => store.update((tx) => setSchedule(tx, request)),
     dismissBackupAlerts: (request) => dismissAlerts(deps, request),
     startBackup: (request, { signal }) => startBackup(deps, request, signal),
-    listBackupStates: (request, { signal }) =>
-      yieldBetweenPages(listBackupStates(store.view(), request), { clock, signal }),
+    listBackupStates: paged(clock, (request) => listBackupStates(store.view(), request)),
     listBackups: (request, { signal }) => listBackups(deps, request, signal),
     restoreVolume: (request, { signal }) => restoreVolume(deps, request, signal),
     restoreVolumes: (request, { signal }) => restoreVolumes(deps, request, signal),
@@ -80,8 +79,7 @@ export function backupHandlers(deps: BackupDeps & NodeQueryDeps): Pick<ClusterCo
     startRestoreTest: (request, { signal }) => startRestoreTest(deps, request, signal),
     scheduleRestoreTest: (request) => store.update((tx) => scheduleRestoreTest(deps, tx, request)),
     cancelRestoreTest: ({ ref }) => store.update((tx) => cancelRestoreTest(deps, tx, ref)).then(() => ({})),
-    listBackupSummaries: (request, { signal }) =>
-      yieldBetweenPages(listBackupSummaries(store.view(), request, clock.now()), { clock, signal }),
+    listBackupSummaries: paged(clock, (request) => listBackupSummaries(store.view(), request, clock.now())),
     watchBackup: ({ ref }, { signal }) => watchBackup(deps, ref, signal),
   };
 }

@@ -45,7 +45,7 @@ interface BackupQuery extends ListBackupsRequest {
 
 /** Returns the backups that the caller may see. A destination that cannot be read does not hide the others. */
 export async function findBackups(
-  deps: BackupDeps,
+  deps: Omit<BackupDeps, "termState">,
   query: BackupQuery,
   signal: AbortSignal,
 ): Promise<ListBackupsResponse> {
@@ -69,7 +69,7 @@ export async function findBackups(
 }
 
 async function read(
-  deps: BackupDeps,
+  deps: Omit<BackupDeps, "termState">,
   destination: NormalizedBackupDestination,
   { selects = () => true, signal, volume }: BackupQuery & { readonly signal: AbortSignal },
 ): Promise<ListBackupsResponse> {

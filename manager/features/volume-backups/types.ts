@@ -12,7 +12,7 @@ import type { ReadTx } from "../../persistence/store/tx.ts";
 import type { NewRestore } from "../../mechanisms/volumes/backups/begin-restore.ts";
 import type { Replacement } from "../../mechanisms/volumes/backups/restores.ts";
 import type { TestPlan } from "../../mechanisms/volumes/restore-tests/plan.ts";
-import type { RepositoryActivity } from "./repository/activity.ts";
+import type { TermState } from "../../mechanisms/registration/term-state.ts";
 
 export interface BackupDeps {
   readonly store: Store;
@@ -20,7 +20,7 @@ export interface BackupDeps {
   readonly random: Random;
   /** Absent if this manager cannot use backup destinations. */
   readonly repositories?: Repositories | undefined;
-  readonly repositoryActivity?: RepositoryActivity;
+  readonly termState: TermState;
   /** Absent for callers with full access. */
   readonly backupAccess?: BackupAccess;
 }

@@ -12,6 +12,7 @@ import { sourceOf } from "../../mechanisms/volumes/backups/source.ts";
 import { hasFailed, hasSucceeded } from "../../mechanisms/volumes/jobs.ts";
 import { findTestRun } from "../../mechanisms/volumes/restore-tests/runs.ts";
 import { committedChanges } from "../../mechanisms/calls/changes.ts";
+import { RepositoryActivity } from "./repository/activity.ts";
 import type { BackupDeps } from "./types.ts";
 
 /** How long a caller waits for a node to confirm that a restore was given up in time. */
@@ -79,9 +80,9 @@ function forCaller({ backupAccess, store }: BackupDeps, progress: BackupProgress
   return { ...progress, state: forDeployer(state), waiting: isPrivate ? "" : waiting };
 }
 
-function waitingFor({ repositoryActivity, store }: BackupDeps, state: BackupState): string {
+function waitingFor({ store, termState }: BackupDeps, state: BackupState): string {
   if (!isRunning(state)) return "";
-  if (state.volume === "") return repositoryActivity?.stateWaits.get(state.destinationId) ?? "";
+  if (state.volume === "") return termState.of(RepositoryActivity).stateWaits.get(state.destinationId) ?? "";
   const view = store.view();
   const source = sourceOf(view, state);
   if (source.kind === "waiting") return source.reason;

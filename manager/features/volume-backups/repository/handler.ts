@@ -1,7 +1,8 @@
 // Runs the housekeeping that a user requests. It stops when the caller disconnects, so nothing happens later.
 
+import { RepositoryActivity } from "./activity.ts";
 import { childSignal } from "../../../../proto/base/abort.ts";
-import { SwarmError, invalid, preconditionError } from "../../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
 import { Queue } from "../../../../proto/base/queue.ts";
 import { MaintenanceProgress, type MaintenanceRequest } from "../../../../proto/gen/backup-maintenance.ts";
 import { checkNoRehearsal } from "../../../../proto/model/recovery.ts";
@@ -26,11 +27,11 @@ export async function* runHousekeeping(
   request: MaintenanceRequest,
   parent: AbortSignal,
 ): AsyncGenerator<MaintenanceProgress> {
-  const { repositoryActivity, clock, store } = deps;
+  const { clock, store, termState } = deps;
   deps.backupAccess?.requireHousekeeping(request);
   checkDestinationName(request.destination);
   checkNoRehearsal(store.view());
-  if (repositoryActivity === undefined) throw preconditionError("this manager cannot use backup destinations");
+  const repositoryActivity = termState.of(RepositoryActivity);
   const destinationId = findDestination(store.view(), request.destination).id;
   const work = { store, clock, repositoryActivity, destinationId, repositories: repositoriesOf(deps), waitMs: WAIT_MS };
   // This empty message keeps the work from running twice: after its first message, a stream is never repeated on
