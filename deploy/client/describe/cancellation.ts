@@ -8,7 +8,7 @@ type ByKind<Value> = Readonly<Record<string, Value | undefined>> & Readonly<Part
 
 const EFFECTS: ByKind<string> = {
   deploy: "What it changed is rolled back, and what it created is removed. Data that its tasks wrote to volumes stays.",
-  drain: "The node becomes active. Tasks and volumes that have already moved stay where they are.",
+  drain: "The node gets its earlier availability back. Tasks and volumes that have already moved stay where they are.",
   move: "The data stays on the node that it is being moved from.",
   upgrade: "Every node that has been upgraded is rolled back to the previous version, and restarts its daemon.",
   reboot: "The current node finishes its reboot, and no other starts.",
