@@ -144,7 +144,7 @@ export type Port = Mapping<{
 export type ServiceMount = Mapping<{
   /** A bind whose source was written as a relative path. */
   [RELATIVE]: boolean;
-  /** A bind in the short syntax, where Compose implies `create_host_path`. */
+  /** The file does not set `create_host_path`, and Compose implies it, as in the short syntax. */
   [SHORT]: boolean;
   type: string;
   source: string;

@@ -60,6 +60,11 @@ export function combineForCompose(files: readonly Source[], how: CombineContext)
       return [...parts, resolveExtends(model, { path: file.path, reading, sources })];
     }),
   );
+  if (models.length === 0) {
+    // Deploying an empty project could remove every service, but an included file may add nothing.
+    if (how.above.length === 0 && files[0] !== undefined) throw sources.emptyError(files[0]);
+    return {};
+  }
   const merged = models.reduce((base, over) => mergeModels({ base, over }, "compose"));
   const model = reading.isUp ? { ...merged, services: mapNamed(merged.services, withUniqueMounts) } : merged;
   const isOn = ({ profiles: own = [] }: Service): boolean =>

@@ -2,7 +2,7 @@
 // included or extended, and in either dialect.
 
 import { relative, sep } from "node:path";
-import { exhausted } from "../../../../proto/base/errors.ts";
+import { type SwarmError, exhausted } from "../../../../proto/base/errors.ts";
 import { type SourceLocation, errorAt, withErrorContext } from "../location.ts";
 import { type Files, type ReadContext, valuesMaxOf } from "../read-context.ts";
 import type { Field } from "../schema/field.ts";
@@ -39,15 +39,11 @@ export class Sources {
     return near.startsWith(`..${sep}`) ? path : near;
   }
 
-  /** Returns at least one document. `docker stack` reads only the first. */
+  /** `docker stack` reads only the first document, and rejects a file that has none. Compose skips such a file. */
   roots(source: Source, reading: ReadContext): readonly Field[] {
     const { all, text } = this.#parsed(source);
     const [first, second] = all;
-    if (first === undefined)
-      throw errorAt(
-        { file: this.nameOf(source.path), line: 1 },
-        "top-level object must be a mapping: the file is empty",
-      );
+    if (first === undefined && reading.dialect === "stack") throw this.emptyError(source);
     reading.losses.addCommented({ file: this.nameOf(source.path), text });
     const isCut = reading.dialect === "stack" && second !== undefined;
     if (isCut)
@@ -55,7 +51,11 @@ export class Sources {
         setting: "documents",
         message: "documents after --- are ignored: move them to separate files",
       });
-    return (isCut ? [first] : all).map((document) => ({ node: document.root(), path: [], reading }));
+    return (isCut ? all.slice(0, 1) : all).map((document) => ({ node: document.root(), path: [], reading }));
+  }
+
+  emptyError({ path }: Source): SwarmError {
+    return errorAt({ file: this.nameOf(path), line: 1 }, "top-level object must be a mapping: the file is empty");
   }
 
   #parsed({ path, from }: Source): Parsed {

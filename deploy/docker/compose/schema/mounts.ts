@@ -31,14 +31,21 @@ const WINDOWS_PATH = /^([a-z]:[\\/]|\\\\[^.\\])/i;
 const SECTION = /((?:\p{L}:)?[^:]*)(?::|$)/guy;
 
 export function mount(field: Field): ServiceMount {
-  const read = field.node.kind === "mapping" ? longMount(required(field)) : shortMount(field);
-  const { type, source = "" } = read;
+  const read: ServiceMount = field.node.kind === "mapping" ? longMount(required(field)) : shortMount(field);
+  const { bind, type, source = "" } = read;
   if (type !== "bind" || WINDOWS_PATH.test(source)) return read;
   if (source === "") throw fieldError(field, 'invalid mount config for type "bind": field Source must not be empty');
   if (field.reading.files.isPasted === true && !source.startsWith("/"))
     throw fieldError(field, `a pasted file has no directory for "${source}": use an absolute path or a named volume`);
-  const form = { [RELATIVE]: !/^[/~\\]/.test(source), [SHORT]: field.node.kind !== "mapping" };
-  return { ...read, source: absolutePath(source, field.reading), ...form };
+  // Compose creates a missing source for every mount that has `bind`, which the short form always has.
+  const isImplied = field.reading.dialect === "compose" && bind !== undefined && bind.create_host_path === undefined;
+  return {
+    ...read,
+    source: absolutePath(source, field.reading),
+    ...(isImplied && { bind: { ...bind, create_host_path: true } }),
+    [RELATIVE]: !/^[/~\\]/.test(source),
+    [SHORT]: isImplied,
+  };
 }
 
 function required(field: Field): Field {
@@ -60,7 +67,7 @@ function shortMount(field: Field): ServiceMount {
   const last = (pattern: RegExp): string | undefined => flags.split(",").findLast((each) => pattern.test(each));
   const propagation = last(/^r?(private|shared|slave)$/);
   const ofCompose = isBind && isCompose;
-  const bind = ofCompose ? { propagation, create_host_path: true, selinux: last(/^z$/i) } : { propagation };
+  const bind = ofCompose ? { propagation, selinux: last(/^z$/i) } : { propagation };
   return located(field, {
     type: isBind ? "bind" : "volume",
     source,

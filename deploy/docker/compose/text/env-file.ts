@@ -15,8 +15,10 @@ interface EnvFile {
 type Entries = ReadonlyMap<string, string>;
 type EnvContext = Pick<ReadContext, "env" | "hints" | "losses" | "spend">;
 
-const NAME = /(?:export[ \t]+)?([\p{L}\p{N}_.[\]-]+)[ \t]*(?:([=:])[ \t]*|(?=\n|$))/uy;
-const VALUE = /"([^"\\]*(?:\\.[^"\\]*)*)"|'([^'\\]*(?:\\.[^'\\]*)*)'|(?!["'])([^\n]*)/sy;
+const NAME = /(?:export[ \t]+)?([\p{L}\p{N}_.[\]-]+)[ \t]*(?:([=:])|(?=\n|$))/uy;
+const VALUE = /[ \t]*(?:"([^"\\]*(?:\\.[^"\\]*)*)"|'([^'\\]*(?:\\.[^'\\]*)*)')|(?![ \t]*["'])([^\n]*)/sy;
+/** As in a shell, a # starts a comment only after whitespace, so `COLOR=#fff` has a value. */
+const COMMENT = /\s#/;
 const BLANK = /\s+|#[^\n]*/y;
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", '"': '"', "\\": "\\", $: "$$" };
 
@@ -34,7 +36,7 @@ export function rawEntries({ file, text }: EnvFile, { env }: EnvContext): Entrie
 export function noteComposeSyntax({ file, text }: EnvFile, { hints }: EnvContext): void {
   for (const [index, line] of text.split("\n").entries()) {
     const [, value = ""] = /^\s*[^\s#=]+=(.*)$/.exec(line) ?? [];
-    const kept = /^(["']).*\1\s*$/.test(value) ? "quotes are" : value.includes(" #") ? "a trailing comment is" : "";
+    const kept = /^(["']).*\1\s*$/.test(value) ? "quotes are" : COMMENT.test(value) ? "a trailing comment is" : "";
     if (kept !== "")
       hints.add(
         { file, line: index + 1 },
@@ -85,7 +87,7 @@ function valueOf([, double, single, bare]: readonly (string | undefined)[], expa
   if (single !== undefined) return single.replaceAll("\\'", "'");
   if (double !== undefined) return expand(double.replace(/\\(.)/gs, (all, letter: string) => ESCAPES[letter] ?? all));
   if (bare === undefined) throw errorAt(undefined, "unterminated quote");
-  return expand((bare.split(" #", 1)[0] ?? "").trimEnd());
+  return expand((bare.split(COMMENT, 1)[0] ?? "").trim());
 }
 
 function invalidLine(at: SourceLocation): Error {
