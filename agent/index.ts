@@ -73,3 +73,4 @@ export { tableFields } from "./network/table/table-file.ts";
 export { portKey } from "./network/mesh/plan.ts";
 export { findPortConflicts } from "./network/mesh/port-conflicts.ts";
 export type { ProtectionPaths } from "./network/table/protection-file.ts";
+export { uniqueNameOf } from "./engine/view.ts";

@@ -6,9 +6,11 @@ import type { Random } from "../../proto/base/random.ts";
 import { randomName } from "../../proto/model/random-name.ts";
 import { noSuchContainer } from "./errors.ts";
 import { legacyLinks } from "./links.ts";
+import { SharedNames } from "./shared-names.ts";
 import type { EngineContainer } from "./types.ts";
 
 const NAME_LENGTH_MAX = 255;
+const SHORT_ID = /^[0-9a-f]{12,}$/;
 
 /** Returns the name without its leading slash. Throws InvalidArgument. */
 export function checkName(text: string): string {
@@ -20,6 +22,7 @@ export function checkName(text: string): string {
 }
 
 export class ContainerIndex {
+  readonly sharedNames: SharedNames = new SharedNames();
   readonly #containers = new Map<string, { readonly container: EngineContainer; readonly createdAtMs: number }>();
   /** Maps names to IDs. */
   readonly #names = new Map<string, string>();
@@ -61,7 +64,7 @@ export class ContainerIndex {
 
   /** Throws AlreadyExists. */
   claimName({ id, name }: Named): void {
-    const other = this.#names.get(name);
+    const other = this.#names.get(name) ?? this.sharedNames.find(name);
     if (other !== undefined)
       throw new SwarmError(
         "AlreadyExists",
@@ -79,8 +82,10 @@ export class ContainerIndex {
     const name = ref.replace(/^\//, "");
     const exact = this.#containers.get(ref) ?? this.#containers.get(this.#names.get(name) ?? "");
     if (exact !== undefined) return exact.container;
-    const linked = this.#linked(name);
-    if (linked !== undefined) return linked;
+    // A stack chooses its container names, so they must not hide the short ID of another container.
+    const shared = SHORT_ID.test(name) ? undefined : this.#containers.get(this.sharedNames.find(name) ?? "");
+    const named = shared?.container ?? this.#linked(name);
+    if (named !== undefined) return named;
     const [first, second] = this.#containers.values().filter(({ container }) => container.id.startsWith(ref));
     if (second !== undefined) throw invalid(`multiple IDs found with provided prefix: ${ref}`);
     if (first === undefined) throw noSuchContainer(ref);

@@ -2,6 +2,7 @@
 // inspect it, exec into it and stop it, which ends the task like any other exit.
 
 import { preconditionError } from "../../proto/base/errors.ts";
+import type { ComposeIdentity } from "../../proto/model/task/compose-identity.ts";
 import type { ImageConfig } from "../container/spec/process.ts";
 import type { ContainerUnit } from "../container/unit.ts";
 import { namedMounts } from "../container/volumes.ts";
@@ -22,7 +23,10 @@ import { viewOf } from "./view.ts";
 
 export interface TaskContainerSource {
   readonly unit: ContainerUnit;
+  /** Swarm's name, which is unique and always finds the container. */
   readonly name: string;
+  readonly compose: ComposeIdentity | undefined;
+  readonly serviceName: string;
   readonly createdAtMs: number;
   /** Used if the container is already running. */
   readonly startedAtMs: number;
@@ -40,6 +44,8 @@ export class TaskContainer {
   readonly #deps: EngineDeps;
   readonly #source: TaskContainerSource;
   #isRegistered = false;
+  /** Set while it is registered under Compose's name. */
+  #claim: Disposable | undefined;
   #imageId = "";
   #imageConfig: ImageConfig = {};
   #config: NormalizedConfig | undefined;
@@ -78,6 +84,9 @@ export class TaskContainer {
   /** Called when the controller closes. */
   close(): void {
     if (this.#isRegistered) this.live.removed();
+    this.#deps.directory.releaseName({ id: this.#source.unit.id, name: this.#source.name });
+    this.#claim?.[Symbol.dispose]();
+    this.#claim = undefined;
     this.#isRegistered = false;
   }
 
@@ -93,10 +102,13 @@ export class TaskContainer {
 
   #register(): void {
     const { directory, image } = this.#deps;
-    const { createdAtMs, name, unit } = this.#source;
+    const { compose, createdAtMs, name, serviceName, unit } = this.#source;
     this.#isRegistered = true;
     this.#imageId = unit.record?.imageId ?? "";
     if (directory.isFree(name)) directory.claimName({ id: unit.id, name });
+    const isRunning = (): boolean => this.live.running !== undefined;
+    if (compose !== undefined && directory.isFree(compose.name))
+      this.#claim = directory.sharedNames.claim(compose.name, { id: unit.id, serviceName, createdAtMs, isRunning });
     directory.add(this.#handle(), createdAtMs);
     image(this.#imageId).then(
       ({ config }) => {
@@ -117,7 +129,7 @@ export class TaskContainer {
     const once = (): Promise<never> => reject("it cannot be started again; the service replaces it with a new task");
     return handleOf(live, {
       id: unit.id,
-      view: () => this.#view(),
+      view: () => this.#listedView(),
       start: () => (live.running === undefined ? once() : Promise.resolve(false)),
       stop: (options) => this.#stop(options),
       restart: async (options) => {
@@ -148,8 +160,22 @@ export class TaskContainer {
     return true;
   }
 
+  /** Compose removes a container that it replaces, so an exited task leaves its name and labels to its successor. */
+  #listedView(): ContainerView {
+    const whole = this.#view();
+    const { compose, name } = this.#source;
+    if (compose === undefined) return whole;
+    const view = { ...whole, networks: whole.networks.filter(({ networkId }) => !compose.hiddenNetworks.includes(networkId)) };
+    if (view.state.status !== "exited") return view;
+    if (this.#deps.directory.sharedNames.holderIn(compose.name, this.#source) === view.id) return view;
+    const { container } = view.config;
+    const labels = Object.fromEntries(Object.entries(container.labels).filter(([key]) => !(key in compose.labels)));
+    return { ...view, name, config: { ...view.config, container: { ...container, labels } } };
+  }
+
   #view(): ContainerView {
-    const { createdAtMs, name, unit } = this.#source;
+    const { compose, createdAtMs, unit } = this.#source;
+    const { name } = (this.#claim && compose) ?? this.#source;
     this.#config ??= this.#merged();
     const image = { imageId: this.#imageId, imageConfig: this.#imageConfig };
     const info = { id: unit.id, dir: unit.dir, name, createdAtMs, config: this.#config, state: this.#state() };

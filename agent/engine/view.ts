@@ -47,3 +47,8 @@ export function viewOf(
     logPath: config.container.logDriver === "none" ? "" : logs.pathOf({ id, dir }),
   };
 }
+
+/** Swarm's name for a task's container, even if it shows Compose's. Otherwise the container's name. */
+export function uniqueNameOf({ config, name, owner }: ContainerView): string {
+  return (owner === "task" ? config.container.labels["com.docker.swarm.task.name"] : undefined) ?? name;
+}

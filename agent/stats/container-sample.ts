@@ -1,5 +1,6 @@
 // Samples one container's usage from its cgroup (v1 or v2) and network namespace.
 
+import { uniqueNameOf } from "../engine/view.ts";
 import { type CgroupMeter, type CgroupUsage, type Container, readEssentialStats } from "../../native/index.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { PERIOD_US, specResources } from "../container/spec/limits.ts";
@@ -57,9 +58,10 @@ export function totalsOf(usage: CgroupUsage): Pick<DetailedSample, "cpuUs" | "re
   };
 }
 
-export function taskOf({ config, name, owner }: ContainerView): TaskIdentity | undefined {
-  if (owner !== "task") return undefined;
-  const { labels } = config.container;
+export function taskOf(view: ContainerView): TaskIdentity | undefined {
+  if (view.owner !== "task") return undefined;
+  const { labels } = view.config.container;
+  const name = uniqueNameOf(view);
   return {
     id: labels["com.docker.swarm.task.id"] ?? "",
     name: name.slice(0, name.lastIndexOf(".")),

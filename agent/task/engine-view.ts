@@ -3,6 +3,7 @@
 
 import { ContainerConfig, NetworkPlace } from "../../proto/gen/containers.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { composeIdentityOf } from "../../proto/model/task/compose-identity.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { isTerminal } from "../../proto/model/task/state.ts";
 import { withLogDefault } from "../../proto/model/task/log-driver.ts";
@@ -17,18 +18,21 @@ export function taskContainerSource(
   task: NormalizedTask,
   node: TemplateNode,
 ): Omit<TaskContainerSource, "unit" | "health" | "quiesce"> {
-  const { name } = containerIdentity(task);
+  const name = swarmNameOf(task);
   const { createdAtMs } = task.meta;
   const startedAtMs = task.runningAtMs || task.status.atMs;
   const endedAtMs = isTerminal(task.status.state) ? task.status.atMs : 0;
-  return { name, createdAtMs, startedAtMs, endedAtMs, config: () => configOf(expandTask(task, node)) };
+  const [compose, { serviceName }] = [composeIdentityOf(task), task];
+  return { name, compose, serviceName, createdAtMs, startedAtMs, endedAtMs, config: () => configOf(expandTask(task, node)) };
 }
 
 /** The name and labels of the task's container. */
 export function containerIdentity(task: NormalizedTask): Required<ContainerRequest>["logged"] {
-  const name = `${taskName(task)}.${task.id}`;
+  const name = swarmNameOf(task);
+  const compose = composeIdentityOf(task);
   const labels = {
     ...task.spec.container.labels,
+    ...compose?.labels,
     "com.docker.swarm.node.id": task.nodeId,
     "com.docker.swarm.service.id": task.serviceId,
     "com.docker.swarm.service.name": task.serviceName,
@@ -36,7 +40,11 @@ export function containerIdentity(task: NormalizedTask): Required<ContainerReque
     "com.docker.swarm.task.id": task.id,
     "com.docker.swarm.task.name": name,
   };
-  return { name, labels };
+  return { name: compose?.name ?? name, labels };
+}
+
+function swarmNameOf(task: NormalizedTask): string {
+  return `${taskName(task)}.${task.id}`;
 }
 
 function configOf(task: NormalizedTask): NormalizedConfig {

@@ -53,6 +53,8 @@ const PLACEMENT_ROWS = {
   },
   // `tsswarm up` sets it, for `network_mode: service:` and `volumes_from`.
   follows: { flag: null, docker: null, compose: null, pretty: null },
+  // `tsswarm up` sets it, for services that need one host.
+  beside: { flag: null, docker: null, compose: null, pretty: null },
 } as const;
 
 export const PLACEMENT: Section<Placement, typeof PLACEMENT_ROWS> = {

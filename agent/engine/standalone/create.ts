@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { prepareWritable, removeStored } from "../../../native/index.ts";
 import { wrapDiskFullError } from "../../../proto/base/disk-full.ts";
 import { syncDirectory } from "../../../proto/base/durable.ts";
-import { exhausted } from "../../../proto/base/errors.ts";
+import { exhausted, invalid } from "../../../proto/base/errors.ts";
 import { StoredState } from "../../../proto/gen/containers.ts";
 import type { Mount } from "../../../proto/gen/specs.ts";
 import { withMappedBinds } from "../../../proto/model/volume/docker-paths.ts";
@@ -42,6 +42,11 @@ export async function createStandalone(
   if (directory.size >= CONTAINERS_MAX)
     throw exhausted(
       `this node has reached the limit of ${CONTAINERS_MAX} containers; remove some with "tsswarm container prune"`,
+    );
+  // Watchtower and similar programs recreate a container from its settings, while the service replaces the task too.
+  if (request.config.container?.labels["com.docker.swarm.task.id"] !== undefined)
+    throw invalid(
+      'the label com.docker.swarm.task.id is reserved, because a copy of a task would share its data: update the service with "tsswarm up" or "service update"',
     );
   const image = await deps.image(request.config.container?.image ?? "");
   const own = withMappedBinds(normalizeConfig(request.config).container);

@@ -1,6 +1,6 @@
 // Lists and finds networks: this node's local ones and the cluster's. A worker knows only the cluster networks that it uses.
 
-import type { AgentComponents, Endpoint, LocalNetwork } from "../../../agent/index.ts";
+import type { AgentComponents, ContainerView, Endpoint, LocalNetwork } from "../../../agent/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { invalid, isSwarmError, notFound } from "../../../proto/base/errors.ts";
 import type { ControlService, Filter } from "../../../proto/gen/control.ts";
@@ -79,14 +79,12 @@ export async function findNetwork(
 export function attachedContainers(
   { components }: NetworkServiceDeps,
   networkId: string,
-): readonly { readonly id: string; readonly name: string; readonly isTask: boolean; readonly endpoint: Endpoint }[] {
+): readonly { readonly view: ContainerView; readonly endpoint: Endpoint }[] {
   return components.engine.list().flatMap((container) => {
     const endpoint = components.localNetworks
       .connectionsOf(container.id)
       .endpoints.find((each) => each.networkId === networkId);
-    if (endpoint === undefined) return [];
-    const { name, owner } = container.view();
-    return [{ id: container.id, name, isTask: owner === "task", endpoint }];
+    return endpoint === undefined ? [] : [{ view: container.view(), endpoint }];
   });
 }
 

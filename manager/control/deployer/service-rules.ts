@@ -88,6 +88,7 @@ export const TASK_RULES: Rules<TaskSpec> = {
     strategy: "any",
     affinities: each(checkAffinity),
     follows: each(checkFollowed),
+    beside: checkFollowed,
     imagePlatforms: "any",
   }),
   // A link resolves only what the task could resolve anyway.

@@ -126,6 +126,9 @@ function checkPlan(review: Review, draft: Draft, nowMs: number): void {
       checkService(review, change, draft.view);
       changes.push(change);
     } else if (step.action === Action.KEEP) continue;
+    // An update changes only what deployers may set, so the network may have a subnet that an admin chose.
+    else if (step.kind === StepKind.NETWORK && step.action === Action.UPDATE)
+      checkNetwork(review, { before: step.network, after: undefined });
     else if (step.kind === StepKind.NETWORK) checkNetwork(review, { before: undefined, after: step.network });
     else {
       const noun = stepFileKind(step);

@@ -35,13 +35,13 @@ export const resources: Mask<Specs.Resources> = maskOf<Specs.Resources>()(
 
 export const taskSpec: Mask<Specs.TaskSpec> = maskOf<Specs.TaskSpec>()(["forceUpdate", "composeLifecycle"], {
   container: containerSpec,
-  discovery: maskOf<Specs.Discovery>()(["links"], {}),
+  discovery: maskOf<Specs.Discovery>()(["links", "containerName"], {}),
   oneOff: maskOf<Specs.OneOff>()(["serviceId", "serviceName", "serviceLabels", "stdin"], { claims: hiddenList }),
   networkOf: maskOf<Specs.SharedNetwork>()(["service", "awaitsHealth"], {}),
   limits: resources,
   reservations: resources,
   restart: maskOf<Specs.RestartPolicy>()(["condition", "delayMs", "maxAttempts", "windowMs", "maxDelayMs"], {}),
-  placement: maskOf<Specs.Placement>()(["constraints", "maxReplicasPerNode", "strategy", "affinities", "follows"], {
+  placement: maskOf<Specs.Placement>()(["constraints", "maxReplicasPerNode", "strategy", "affinities", "follows", "beside"], {
     preferences: each(maskOf<Specs.PlacementPreference>()(["spread"], {})),
     platforms: each(platform),
     imagePlatforms: each(platform),

@@ -56,7 +56,7 @@ function taskOf({ id, spec }: NormalizedService, run: Run): EveryField<TaskSpec>
   const { labels, name, task } = spec;
   const container = containerOf(task.container, run);
   const placement: EveryField<Placement> = {
-    ...inherit(task.placement, ["constraints", "platforms", "imagePlatforms", "preferences", "strategy"]),
+    ...inherit(task.placement, ["constraints", "platforms", "imagePlatforms", "preferences", "strategy", "beside"]),
     maxReplicasPerNode: 0,
     // The services that they name may be stopped, and an anti-affinity would repel the service's own tasks.
     affinities: [],

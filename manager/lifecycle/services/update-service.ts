@@ -160,7 +160,8 @@ function withDroppedSettings(
     placement,
   } = requested.task;
   const { follows } = placement.follows.length > 0 ? placement : before.task.placement;
-  const task = { ...requested.task, composeLifecycle, networkOf, placement: { ...placement, follows } };
+  const { beside = before.task.placement.beside } = placement;
+  const task = { ...requested.task, composeLifecycle, networkOf, placement: { ...placement, follows, beside } };
   // Docker's API lacks this setting, and without it the tasks would run as the host's root.
   const usernsMode = task.container.usernsMode || (knowsUserns === true ? "" : before.task.container.usernsMode);
   const secrets = withKeptVariables(task.container.secrets, before.task.container);

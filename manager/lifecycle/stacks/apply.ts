@@ -14,6 +14,7 @@ import { liveService } from "../../persistence/store/lookups.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";
 import { dropFile } from "../../mechanisms/secret-store/stored.ts";
 import { addNetwork, dropNetwork } from "../networks/networks.ts";
+import { updateNetwork } from "./network-update.ts";
 import { stepFileKind, writeFile } from "./secrets.ts";
 import { type Writer, withRollbackSpec, writeService } from "./write-service.ts";
 
@@ -34,6 +35,7 @@ function written(writer: Writer, step: NormalizedStep): Partial<NormalizedStep> 
   }
   if (step.kind === StepKind.SERVICE) return writeService(writer, step);
   if (step.kind !== StepKind.NETWORK) return writeFile(writer, step);
+  if (step.action === Action.UPDATE) return { network: updateNetwork(tx, step) };
   const objectId = writer.newId();
   addNetwork(tx, objectId, defined(step.network, "the spec of a step's network"));
   return { objectId };

@@ -1,5 +1,6 @@
-// Finds the services that follow each other (Placement.follows), and the tasks that a follower must run beside.
+// Finds the services that follow each other (Placement.follows and beside), and the tasks that a follower must join.
 
+import { followedNames } from "../../../proto/model/service/placement.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../../proto/model/volume/move.ts";
@@ -14,8 +15,10 @@ export interface Followed {
 }
 
 /** Leaves out services that have no task to follow, such as a finished job. */
-export function followedBy(tx: ReadTx, { spec }: NormalizedTask): readonly Followed[] {
-  return spec.placement.follows.flatMap((name) => {
+export function followedBy(tx: ReadTx, { serviceId, serviceName, spec }: NormalizedTask): readonly Followed[] {
+  // A task outlives changes of `beside`, so its own spec may be out of date.
+  const { beside } = (tx.services.get(serviceId)?.spec.task ?? spec).placement;
+  return followedNames(serviceName, { follows: spec.placement.follows, beside }).flatMap((name) => {
     const all = tx.tasks.byService(liveServiceNamed(tx, name)?.id ?? name);
     const tasks = all.filter(isDesired);
     // A move's placeholder is about to be replaced with a real task.
@@ -32,11 +35,12 @@ export function isDesired(task: NormalizedTask): boolean {
 
 /** The services that it follows or that follow it, directly or through others. */
 export function partnersOf(tx: ReadTx, service: NormalizedService): readonly NormalizedService[] {
-  if (service.spec.task.placement.follows.length + tx.services.byFollowed(service.spec.name).length === 0) return [];
+  const { name: own, task } = service.spec;
+  if (followedNames(own, task.placement).length + tx.services.byFollowed(own).length === 0) return [];
   const found = new Map([[service.id, service]]);
   // A map's iteration includes the entries that are added meanwhile.
   for (const { spec } of found.values()) {
-    const followed = spec.task.placement.follows.flatMap((name) => liveServiceNamed(tx, name) ?? []);
+    const followed = followedNames(spec.name, spec.task.placement).flatMap((name) => liveServiceNamed(tx, name) ?? []);
     for (const other of [...followed, ...tx.services.byFollowed(spec.name)]) found.set(other.id, other);
   }
   return [...found.values()].slice(1);

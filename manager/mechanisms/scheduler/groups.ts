@@ -1,6 +1,7 @@
 // Groups pending tasks with identical requirements, so that one scheduling result applies to all. A group is dirty
 // while it has unprocessed tasks, or after an event that may let it be placed.
 
+import { followedNames } from "../../../proto/model/service/placement.ts";
 import { isBoundPort } from "../../../proto/model/network/port.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { DRAIN_CAUSE } from "../../../proto/model/service/move-plan.ts";
@@ -51,7 +52,8 @@ export class Groups {
     if (this.#groupOf.get(task.id)?.key !== key) this.forget(task.id);
     let group = this.#groups.get(key);
     if (group === undefined) {
-      const { affinities, follows } = task.spec.placement;
+      const { affinities } = task.spec.placement;
+      const follows = followedNames(task.serviceName, task.spec.placement);
       const isAttracted = follows.length > 0 || affinities.some((text) => !text.includes("!="));
       group = { key, waiting: new Set(), parked: new Set(), isAttracted, turn: turnOf(task, isAttracted) };
       this.#groups.set(key, group);

@@ -19,6 +19,12 @@ export function checkAttachments(
 ): void {
   const links = { path: "task.discovery.links", value: spec.task.discovery?.links ?? {} };
   checkMap(links, { max: ALIASES_MAX, valueMax: ALIAS_LENGTH_MAX });
+  const name = spec.task.discovery?.containerName;
+  if (name !== undefined && (name.length > ALIAS_LENGTH_MAX || !/^[a-zA-Z0-9][\w.-]*$/.test(name)))
+    throw invalidField(
+      { path: "task.discovery.container_name", value: name },
+      `use at most ${ALIAS_LENGTH_MAX} letters, digits, "_", "." and "-", and begin with a letter or digit`,
+    );
   checkList(attachments, NETWORKS_MAX, ({ path, value: attachment }) => {
     if (attachment.target === "") throw fieldError(`${path}.target`, "a network name, ID or ID prefix is required");
     if (attachment.target.length > REF_LENGTH_MAX)

@@ -33,6 +33,7 @@ export function checkPlacement({ path, value: placement }: Field<Placement>): vo
   checkEnum({ path: `${path}.strategy`, value: placement.strategy }, Placement_Strategy);
   checkTexts({ path: `${path}.affinities`, value: placement.affinities }, parseAffinity);
   checkList({ path: `${path}.follows`, value: placement.follows }, LIST_MAX, (name) => checkText(name, TEXT_MAX));
+  if (placement.beside !== undefined) checkText({ path: `${path}.beside`, value: placement.beside }, TEXT_MAX);
 }
 
 export function checkConstraints(field: Field<readonly string[]>): void {

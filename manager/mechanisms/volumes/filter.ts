@@ -1,6 +1,7 @@
 // The scheduler's filter for tasks with data. It accepts the nodes that have the data or, with policy `empty`, the best
 // of the others. It accepts none while an earlier task may still write.
 
+import { followedNames } from "../../../proto/model/service/placement.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedService, NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
@@ -281,7 +282,7 @@ function withoutData(question: FilterContext): VolumeFilter | undefined {
   const { tx, service, task } = question;
   const { name } = service.spec;
   const mayMatter =
-    task.spec.placement.follows.length +
+    followedNames(name, service.spec.task.placement).length +
       tx.services.byFollowed(name).length +
       tx.deploymentSteps.byFollowed(name).length >
       0 || claimsRoom(service);

@@ -1,6 +1,7 @@
 // Describes every kind of stored object in one place. Tables, transactions, the log, snapshots, events, resyncs and
 // watches all derive from it. Omitting a kind that control.proto defines is a compile error.
 
+import { followedNames } from "../../../proto/model/service/placement.ts";
 import {
   Attachment,
   Cluster,
@@ -197,7 +198,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
         isSame: (a, { b }) => a.spec === b.spec && a.pendingDelete === b.pendingDelete,
       }),
       byFollowed: byEach({
-        keyOf: ({ pendingDelete, spec }) => (pendingDelete ? [] : spec.task.placement.follows),
+        keyOf: ({ pendingDelete, spec }) => (pendingDelete ? [] : followedNames(spec.name, spec.task.placement)),
         isSame: (a, { b }) => a.spec === b.spec && a.pendingDelete === b.pendingDelete,
       }),
       byDnsName: {
@@ -248,7 +249,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
       byDeployment: by(({ deploymentId }) => deploymentId),
       byObject: by(({ objectId }) => objectId),
       byFollowed: byEach({
-        keyOf: ({ service }) => service?.task?.placement?.follows ?? [],
+        keyOf: ({ name, service }) => followedNames(name, service?.task?.placement ?? { follows: [] }),
         isSame: (a, { b }) => a.service === b.service,
       }),
     },

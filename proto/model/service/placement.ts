@@ -40,3 +40,8 @@ function isPlatform({ description: { platform } }: NormalizedNode, wanted: Platf
     normalizeArchitecture(wanted.architecture) === normalizeArchitecture(platform?.architecture ?? "")
   );
 }
+
+/** The names of the services on whose node this one runs. */
+export function followedNames(name: string, { beside, follows }: Pick<Placement, "beside" | "follows">): readonly string[] {
+  return follows.length > 0 || beside === undefined || beside === name ? follows : [beside];
+}

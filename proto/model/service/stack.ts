@@ -15,6 +15,7 @@ export { Action, DeploymentState, StepKind, StepState };
 export const STACK_LABEL = "com.docker.stack.namespace";
 /** Marks the services that `tsswarm up` deployed. */
 export const UP_LABEL = "tsswarm.up";
+export const COMPOSE_PROJECT_LABEL = "com.docker.compose.project";
 
 export type NormalizedDeployment = Deployment & { readonly meta: Meta };
 export type NormalizedStep = DeploymentStep & { readonly meta: Meta };
@@ -45,5 +46,5 @@ export function isRemoval({ action }: Pick<DeploymentStep, "action">): boolean {
 
 /** The step without the object that it writes. A removal keeps its record of an encrypted network. */
 export function withoutPayload(step: NormalizedStep): NormalizedStep {
-  return { ...step, network: isRemoval(step) ? step.network : undefined, file: undefined, service: undefined };
+  return { ...step, network: isRemoval(step) || step.action === Action.UPDATE ? step.network : undefined, file: undefined, service: undefined };
 }

@@ -49,7 +49,13 @@ function isHostPort(port: PortConfig): boolean {
 }
 
 export function sameButPlacement(a: NormalizedTaskSpec, b: NormalizedTaskSpec): boolean {
-  return a === b || equalValues(comparable(a), comparable(b));
+  return a === b || (equalValues(comparable(a), comparable(b)) && !needsRenaming(a, b));
+}
+
+/** A task without a stored container name is replaced for it only if services on its node may look for that name. */
+function needsRenaming(...specs: readonly NormalizedTaskSpec[]): boolean {
+  const names = new Set(specs.map(({ discovery }) => discovery?.containerName));
+  return names.size > 1 && (!names.has(undefined) || specs.some(({ placement }) => placement.beside !== undefined));
 }
 
 /** Leaves out the settings that do not affect a running task, which are no reason to replace it. */
@@ -76,6 +82,7 @@ function comparable(spec: NormalizedTaskSpec): object {
     ...spec,
     container: { ...spec.container, mounts, secrets, imageDigest, pinsLater: undefined },
     networks,
+    discovery: spec.discovery?.links,
     limits: spec.limits.inheritsPids === true ? { ...spec.limits, pids: 0, inheritsPids: undefined } : spec.limits,
     placement: spec.placement.follows,
   };

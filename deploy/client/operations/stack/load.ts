@@ -70,6 +70,7 @@ export function loadStack(
     const model = source.renamesImages === true ? withPreviewImages(project.model, name) : project.model;
     stack = stackOf({ ...project, model }, name, {
       build,
+      ignore,
       allow: ALLOWANCES.filter((each) => source.allow?.includes(each)),
     });
   } catch (error) {

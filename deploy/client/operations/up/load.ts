@@ -2,15 +2,12 @@
 
 import { existsSync } from "node:fs";
 import { asWarning } from "../../../../proto/base/warning.ts";
-import { type NormalizedService, normalizeNode } from "../../../../proto/model/objects.ts";
-import { collectPages } from "../../../../proto/rpc/pages.ts";
+import type { NormalizedService } from "../../../../proto/model/objects.ts";
 import { Notes, Obstacles } from "../../../docker/compose/notes.ts";
 import { type StackScope, fullName } from "../../../docker/compose/stack/scope.ts";
 import type { ConvertedStack } from "../../../docker/compose/stack/stack.ts";
 import { INACTIVE } from "../../../docker/compose/types.ts";
 import { withChosenBuilds } from "../../../docker/compose/up/builds.ts";
-import { checkOneHost, hostGroups } from "../../../docker/compose/up/one-host.ts";
-import { withSidecars } from "../../../docker/compose/up/sidecars.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { consentedBuilds } from "../stack/build-consent.ts";
 import { deployedServices } from "../stack/deployed.ts";
@@ -47,22 +44,11 @@ export async function loadForUp(
   const local = localPaths(project.reading.directory, project.paths, client.signal);
   const scanned = await scanBinds(client, { ...written, model, local }, { deployed, keep, replace });
   const scope = { ...written, model: scanned?.model ?? model };
-  await checkHostGroups(client, scope);
   const converted = loadStack({ ...request, build }, onProgress, scope);
   const binds = scanned && (await withPerNodeSeeds(scanned, converted.spec, scope));
   reportWarnings(onProgress, scope.notes.lines());
   obstacles.attempt(() => consentedBuilds(converted.builds, { ...request, plan: false }, onProgress));
   return { ...converted, scope, binds, deployed, source: storedSourceOf(project, request) };
-}
-
-async function checkHostGroups(client: OperationClient, scope: StackScope): Promise<void> {
-  const groups = hostGroups(withSidecars(scope));
-  if (groups.length === 0) return;
-  const control = await client.control();
-  const listed = await collectPages(control.listNodes({ filters: [] }, { signal: client.signal }));
-  const nodes = listed.nodes.map(normalizeNode);
-  // The conversion reports an invalid constraint, with its line.
-  for (const group of groups) new Obstacles().attempt(() => checkOneHost(group, nodes, scope));
 }
 
 function noteOrphans(scope: StackScope, deployed: readonly NormalizedService[]): void {

@@ -1,6 +1,6 @@
 // The filters of `docker ps`.
 
-import type { AgentComponents, ContainerView } from "../../../../agent/index.ts";
+import { type AgentComponents, type ContainerView, uniqueNameOf } from "../../../../agent/index.ts";
 import { unlessCode } from "../../../../proto/base/errors.ts";
 import type { Filter } from "../../../../proto/gen/control.ts";
 import {
@@ -53,7 +53,7 @@ export async function filterContainers(
     ancestor: (ref) => (view) => descendants.get(ref)?.has(view.imageId) === true,
     before: (ref) => among(views.slice(indexOf(ref) + 1)),
     since: (ref) => among(views.slice(0, indexOf(ref))),
-    name: byPattern(views, ({ name }) => [name, `/${name}`]),
+    name: byPattern(views, (view) => [view.name, uniqueNameOf(view)].flatMap((name) => [name, `/${name}`])),
     ...PLAIN,
   } satisfies FilterTable<ContainerView>);
   return views.filter(holds);

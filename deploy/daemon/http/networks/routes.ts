@@ -1,5 +1,6 @@
 // The routes for local and cluster networks.
 
+import { uniqueNameOf } from "../../../../agent/index.ts";
 import { isSwarmError, notFound, rewrap } from "../../../../proto/base/errors.ts";
 import { joinWarnings } from "../../../../proto/base/warning.ts";
 import type { PortConfig } from "../../../../proto/gen/specs.ts";
@@ -118,11 +119,11 @@ function isLimited(request: ApiRequest): boolean {
 /** Standalone containers are for admins. */
 function containersJson(network: KnownNetwork, request: ApiRequest, backend: Backend): JsonObject {
   const scope = callerScope(request, backend);
-  const attached = attachedContainers(backend, network.id).filter(({ isTask, name }) =>
-    isTask ? (scope?.seesTask(name) ?? true) : !isLimited(request),
+  const attached = attachedContainers(backend, network.id).filter(({ view }) =>
+    view.owner === "task" ? (scope?.seesTask(uniqueNameOf(view)) ?? true) : !isLimited(request),
   );
   return Object.fromEntries(
-    attached.map(({ endpoint, id, name }) => [
+    attached.map(({ endpoint, view: { id, name } }) => [
       id,
       {
         Name: name,

@@ -1,5 +1,6 @@
 // GET /info: the host, the container features that it supports, and its swarm membership.
 
+import { uniqueNameOf } from "../../../../agent/index.ts";
 import { createHash } from "node:crypto";
 import { readFile, readdir } from "node:fs/promises";
 import { machine as architecture } from "node:os";
@@ -53,7 +54,7 @@ export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
   const states = components.engine
     .list()
     .map((container) => container.view())
-    .filter(({ name, owner }) => scope === undefined || (owner === "task" && scope.seesTask(name)))
+    .filter((view) => scope === undefined || (view.owner === "task" && scope.seesTask(uniqueNameOf(view))))
     .map(({ state }) => state.status);
   const { running = [], paused = [] } = Object.groupBy(states, (status) => status);
   const devices = await components.cdiDevices();

@@ -16,6 +16,7 @@ import { checkReferences } from "../project/references.ts";
 import type { Service } from "../types.ts";
 import { discoveryOf } from "../up/names.ts";
 import { withClusterNetworks } from "../up/networks.ts";
+import { withOneHost } from "../up/one-host.ts";
 import { withSingleCopies } from "../up/single-copy.ts";
 import { withBackups } from "./backups.ts";
 import { type ServiceBuild, asBuilt, buildsOf, keptImagesOf } from "./builds.ts";
@@ -50,11 +51,17 @@ export interface ConvertedStack {
   readonly volumesFrom: readonly { readonly from: string; readonly to: string; readonly readOnly: boolean }[];
 }
 
+interface StackOptions {
+  readonly build?: boolean;
+  readonly allow?: readonly Privilege[];
+  readonly ignore?: readonly string[];
+}
+
 /** Throws SwarmError, naming the file and the line, unless the project collects obstacles. With any, the result is incomplete. */
 export function stackOf(
   project: Project,
   name: string,
-  { build = false, allow = [] }: { readonly build?: boolean; readonly allow?: readonly Privilege[] } = {},
+  { build = false, allow = [], ignore = [] }: StackOptions = {},
 ): ConvertedStack {
   const { reading } = project;
   const { obstacles = new Obstacles() } = reading;
@@ -87,7 +94,8 @@ export function stackOf(
     ]),
   );
   const scheduled = attempt(reading, () => withBackups(services, scope)) ?? services;
-  const spec = createMessage(StackSpec, { name, services: scheduled, networks, ...files });
+  const placed = reading.isUp ? withOneHost(scheduled, scope, ignore) : scheduled;
+  const spec = createMessage(StackSpec, { name, services: placed, networks, ...files });
   if (reading.obstacles === undefined) obstacles.check();
   const volumesFrom = Object.entries(model.services ?? {}).flatMap(([to, { volumesOf = [] }]) =>
     volumesOf.map(({ key, readOnly }) => ({ from: fullName(scope, key), to: fullName(scope, to), readOnly })),

@@ -34,12 +34,13 @@ function withContainerName(service: Service, scope: StackScope): Service["networ
   return { ...networks, ...Object.fromEntries(named) };
 }
 
-export function discoveryOf({ external_links: external = [], links = [] }: Service, scope: StackScope): Discovery {
+export function discoveryOf(service: Service, scope: StackScope): Discovery {
+  const { container_name: name, external_links: external = [], links = [] } = service;
   const all = [
     ...external.map(parseLink),
     ...links.map(parseLink).map(({ alias, target }) => ({ alias, target: fullName(scope, target) })),
   ];
-  return { links: Object.fromEntries(all.map(({ alias, target }) => [alias.toLowerCase(), target])) };
+  return { links: Object.fromEntries(all.map(({ alias, target }) => [alias.toLowerCase(), target])), containerName: name || undefined };
 }
 
 /** "TARGET" or "TARGET:ALIAS". */

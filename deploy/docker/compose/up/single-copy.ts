@@ -55,7 +55,7 @@ export function withSingleCopies(
 }
 
 /** The setting with which the file requests several nodes. */
-function whySpreads(spec: NormalizedServiceSpec): string | undefined {
+export function whySpreads(spec: NormalizedServiceSpec): string | undefined {
   if (isGlobal(spec)) return "the global mode";
   const replicas = peakReplicas(spec) ?? 1;
   if (replicas <= 1) return undefined;

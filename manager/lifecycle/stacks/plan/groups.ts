@@ -3,6 +3,7 @@
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import { shortList } from "../../../../proto/base/text.ts";
 import type { NormalizedNode, NormalizedService } from "../../../../proto/model/objects.ts";
+import { SAME_NODE } from "../../../../proto/model/service/cluster-losses.ts";
 import { meetsPlacement } from "../../../../proto/model/service/placement.ts";
 import { hasSingleCopy } from "../../../../proto/model/volume/storage.ts";
 import { partnersOf } from "../../../mechanisms/placement/followers.ts";
@@ -48,6 +49,10 @@ function suits(node: NormalizedNode, { service }: ServiceSlot): boolean {
 
 function reject(slots: readonly ServiceSlot[], problem: string): never {
   const names = shortList([...new Set(slots.map(({ service }) => service.spec.name))].sort(), NAMED_MAX);
+  if (slots.some(({ service }) => service.spec.task.placement.beside !== undefined))
+    throw preconditionError(
+      `docker.sock, host paths or network_mode: host keep the tasks of ${names} on one node, but ${problem}; to let them run apart, add --ignore ${SAME_NODE}`,
+    );
   throw preconditionError(`volumes or a network mode keep the tasks of ${names} on one node, but ${problem}`);
 }
 

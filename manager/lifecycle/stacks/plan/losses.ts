@@ -13,6 +13,7 @@ import type { NormalizedNetwork, NormalizedServiceSpec } from "../../../../proto
 import type { ClusterLoss } from "../../../../proto/model/service/cluster-losses.ts";
 import { resolveReferences } from "../../services/references.ts";
 import { inertPorts } from "../../../mechanisms/validation/inert-settings.ts";
+import { updatedNetwork } from "../network-update.ts";
 import type { Draft } from "./draft.ts";
 import { labelled } from "../../services/ownership/stack-members.ts";
 
@@ -27,7 +28,7 @@ export function checkExistingNetwork(draft: Draft, requested: NetworkSpec): void
   if (differing !== "")
     lose(draft, "networks", { subject, message: `it exists and differs in ${differing}; ${NETWORK_FIX}` });
   const keepsEncryption = hasEncryptedOption(found.spec) && !hasEncryptedOption(requested);
-  if (keepsEncryption || !equalValues(found.spec.labels, labelled(requested, draft.stack).labels))
+  if (keepsEncryption || !equalValues(updatedNetwork(found.spec, requested).labels, labelled(requested, draft.stack).labels))
     draft.warnings.push(
       asWarning(
         "network-setting-ignored",
@@ -64,7 +65,7 @@ function differingSettings({ ipam, spec }: NormalizedNetwork, requested: Network
   const settingsOf = (network: NetworkSpec): object => {
     const driver = network.driver || OVERLAY_DRIVER;
     const { [ENCRYPTED_OPTION]: _, ...options } = withEffectiveOptions({ ...network, driver }).options;
-    return { driver, options, internal: network.internal, attachable: network.attachable, ipv6: network.ipv6 };
+    return { driver, options, internal: network.internal, ipv6: network.ipv6 };
   };
   const isPresent = ({ gateway, ipRange, subnet }: IpamConfig): boolean =>
     [...spec.ipam, ...ipam].some(

@@ -17,6 +17,7 @@ import { validateNetworkSpec } from "../../../mechanisms/validation/network.ts";
 import { checkUnique, fieldError } from "../../../mechanisms/validation/fields.ts";
 import type { Draft } from "./draft.ts";
 import { NETWORK_FIX, checkExistingNetwork } from "./losses.ts";
+import { updatedNetwork } from "../network-update.ts";
 import { stepFileKind } from "../secrets.ts";
 import { belongsTo, labelled, ownerText } from "../../services/ownership/stack-members.ts";
 import { addServiceWarnings, planServices } from "./services.ts";
@@ -104,7 +105,14 @@ function planNetwork(draft: Draft, requested: NetworkSpec): void {
     throw fieldError("internal", `it exists and is not internal; ${NETWORK_FIX}`);
   if (hasEncryptedOption(network) && !isEncrypted(found.spec, draft.view.clusters.all()[0]?.spec))
     throw fieldError("options", `it exists and is not encrypted; ${NETWORK_FIX}`);
-  draft.add({ kind: StepKind.NETWORK, name, objectId: found.id });
+  const info = { kind: StepKind.NETWORK, name, objectId: found.id };
+  const updated = updatedNetwork(found.spec, network);
+  const differences = [
+    ...(updated.attachable === found.spec.attachable ? [] : [`~ attachable: ${!updated.attachable} -> ${updated.attachable}`]),
+    ...(equalValues(updated.labels, found.spec.labels) ? [] : ["~ labels"]),
+  ];
+  if (differences.length === 0) draft.add(info);
+  else draft.add({ ...info, action: Action.UPDATE, network: updated }, { differences });
 }
 
 /** A network that was encrypted when its stack was removed stays so, unless the file asks for a kind that cannot be. */

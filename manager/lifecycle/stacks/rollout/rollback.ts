@@ -20,6 +20,7 @@ import { rollBackHistory, rollBackService } from "../write-service.ts";
 import { stopTask } from "../../../mechanisms/orchestrator/new-task.ts";
 import { liveService } from "../../../persistence/store/lookups.ts";
 import { discardFirstData } from "../../../mechanisms/volumes/first-data.ts";
+import { updateNetwork } from "../network-update.ts";
 import { awaitedTakers, unreleasedText } from "./data-handover.ts";
 import { keepProtection, keepsForRoute, keepsForService, withCurrentDeployment } from "./kept-protection.ts";
 import { finish, hasStopped, release, removeService } from "./remove.ts";
@@ -80,7 +81,8 @@ function undoAtOnce(turn: Turn, step: NormalizedStep): void {
     if (state === StepState.STARTED) undoCreation(turn, step);
   } else if (action === Action.UPDATE && !keepsForRoute(turn, step))
     orFail(turn, step, () => {
-      undoFile(turn.tx, step);
+      if (kind === StepKind.NETWORK) updateNetwork(turn.tx, step);
+      else undoFile(turn.tx, step);
       updateStep(turn, step, { state: StepState.UNDONE });
     });
 }

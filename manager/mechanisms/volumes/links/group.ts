@@ -1,6 +1,7 @@
 // Finds the slots that belong on one node, because they share a local volume or follow each other, directly or through
 // others. Read-only.
 
+import { followedNames } from "../../../../proto/model/service/placement.ts";
 import { cached } from "../../../../proto/base/cached.ts";
 import { Service } from "../../../../proto/gen/objects.ts";
 import { type NormalizedService, normalizeService } from "../../../../proto/model/objects.ts";
@@ -50,9 +51,10 @@ export function linkedSlots(
   for (const { service, slot } of group.values()) {
     if (group.size >= GROUP_SLOTS_MAX) break;
     const { name, task } = service.spec;
-    const followed = task.placement.follows.flatMap((each) => liveServiceNamed(tx, each) ?? []);
+    const names = followedNames(name, task.placement);
+    const followed = names.flatMap((each) => liveServiceNamed(tx, each) ?? []);
     const partners = [...upcoming, ...followed, ...tx.services.byFollowed(name)].filter(
-      ({ spec }) => spec.task.placement.follows.includes(name) || task.placement.follows.includes(spec.name),
+      ({ spec }) => followedNames(spec.name, spec.task.placement).includes(name) || names.includes(spec.name),
     );
     const volumes = usesOf(service, nextTaskOf(service, slot)).flatMap((use) => (seen.has(use.name) ? [] : use.name));
     for (const volume of volumes) seen.add(volume);

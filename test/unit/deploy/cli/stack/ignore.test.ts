@@ -81,6 +81,9 @@ test("a preview builds its images under names of its own", async (t) => {
   assert.match(await project.up("--plan", "--expires=never"), /Would build web:1 /);
 });
 
+const SPREAD = "deploy: {replicas: 2, placement: {max_replicas_per_node: 1}}";
+const FIXED_ADDRESS = `  db: {image: 'db:1', networks: {default: {ipv4_address: 10.213.7.249}}}
+networks: {default: {ipam: {config: [{subnet: 10.213.7.0/24}]}}}\n`;
 const BACKUP = "volumes: {data: {x-tswarm: {backup: {destination: d, schedule: '@daily'}}}}\n";
 const MISTAKES: readonly (readonly [name: string, command: "stackDeploy" | "tryUp", web: object, rest?: string])[] = [
   ["documents", "stackDeploy", {}, "---\nservices: {db: {image: db}}\n"],
@@ -93,7 +96,8 @@ const MISTAKES: readonly (readonly [name: string, command: "stackDeploy" | "tryU
   ["PASSWORD", "stackDeploy", { environment: { KEY: "${PASSWORD}", OPTIONAL: "${OTHER:-}" } }],
   ["PASSWORD", "tryUp", { environment: { KEY: "$PASSWORD" } }],
   ["missing_binds", "tryUp", ["./stie:/site:ro"]],
-  ["same_node", "tryUp", ["/var/run/docker.sock:/var/run/docker.sock"], "  db: {image: 'db:1'}\n"],
+  ["same_node", "tryUp", ["/var/run/docker.sock:/var/run/docker.sock"], `  db: {image: 'db:1', ${SPREAD}}\n`],
+  ["host_access", "tryUp", { network_mode: "host" }, FIXED_ADDRESS],
   ["propagation", "tryUp", ["./site:/site:ro,rslave"]],
 ];
 

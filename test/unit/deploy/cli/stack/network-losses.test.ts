@@ -16,7 +16,7 @@ for (const command of ["stackDeploy", "tryUp"] as const)
     for (const flags of [[], ["--plan"]]) {
       const { code, err } = await project[command](...flags);
       assert.equal(code, 1);
-      assert.match(err, /network shop_default: it exists and differs in attachable, ipam; .* add --ignore networks$/m);
+      assert.match(err, /network shop_default: it exists and differs in ipam; .* add --ignore networks$/m);
     }
     const image = (): string => project.cluster.service("shop_web").spec.task.container.image;
     assert.equal(image(), "web:1");
