@@ -104,6 +104,7 @@ const MISTAKES: readonly (readonly [name: string, command: "stackDeploy" | "tryU
 for (const [name, command, web, rest] of MISTAKES)
   test(`${command} needs --ignore ${name} for a setting that would have no effect`, async (t) => {
     const project = new BoundProject(t, {}, { "site/index.html": "" });
+    project.cluster.fake.createNetwork("host", { driver: "host" });
     project.edit({ web }, rest);
     const rejected = await project[command]();
     assert.equal(rejected.code, 1);

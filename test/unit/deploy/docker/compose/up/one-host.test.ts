@@ -21,7 +21,7 @@ function on(nodeId: string): string {
 /** The services are named s0, s1 and so on. */
 function stack(services: readonly string[], ignore: readonly string[] = []): StackSpec {
   const text = services.map((keys, index) => `s${index}: { image: "good:1", restart: always, ${keys} }`).join(", ");
-  const project = projectOf(`services: { ${text} }`, { isUp: true });
+  const project = projectOf(`{ services: { ${text} }, volumes: { a: {}, b: {} } }`, { isUp: true });
   const { spec } = stackOf(project, "shop", { ignore });
   project.reading.losses.check(ignore);
   return spec;
@@ -75,6 +75,17 @@ for (const first of [SOCKET, `${SOCKET}, scale: 2`, `${SOCKET}, network_mode: "s
     cluster.fake.settle();
     assert.equal(new Set(nodesOf(cluster)).size, 1);
   });
+
+test("services with volumes that start before the socket's service choose one node, and keep it there", async () => {
+  const last = `${SOCKET}, depends_on: { s1: { condition: service_healthy }, s2: { condition: service_healthy } }`;
+  const cluster = await deployed(stack([last, 'volumes: ["a:/a"]', 'volumes: ["b:/b"]']));
+  const [home = ""] = nodesOf(cluster);
+  assert.deepEqual(nodesOf(cluster), [home, home, home]);
+  const running = cluster.running();
+  cluster.fake.setAvailability(home, NodeSpec_Availability.DRAIN);
+  cluster.fake.settle();
+  assert.deepEqual(cluster.running(), running);
+});
 
 test("linking an existing stack replaces only the tasks on other nodes, and unlinking none", async () => {
   const services = [`${SOCKET}, ${on("n1")}`, "scale: 3"];
