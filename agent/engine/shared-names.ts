@@ -31,7 +31,14 @@ export class SharedNames {
 
   /** Throws InvalidArgument if several services have the name, because a guess could enter another stack's task. */
   find(name: string): string | undefined {
-    const services = [...new Set(this.#claimants.get(name)?.values().map(({ serviceName }) => serviceName))];
+    const services = [
+      ...new Set(
+        this.#claimants
+          .get(name)
+          ?.values()
+          .map(({ serviceName }) => serviceName),
+      ),
+    ];
     if (services.length > 1)
       throw invalid(
         `the services ${services.sort().join(", ")} all have the container name ${name}: use the container's ID, or change a container_name`,

@@ -165,7 +165,10 @@ export class TaskContainer {
     const whole = this.#view();
     const { compose, name } = this.#source;
     if (compose === undefined) return whole;
-    const view = { ...whole, networks: whole.networks.filter(({ networkId }) => !compose.hiddenNetworks.includes(networkId)) };
+    const view = {
+      ...whole,
+      networks: whole.networks.filter(({ networkId }) => !compose.hiddenNetworks.includes(networkId)),
+    };
     if (view.state.status !== "exited") return view;
     if (this.#deps.directory.sharedNames.holderIn(compose.name, this.#source) === view.id) return view;
     const { container } = view.config;

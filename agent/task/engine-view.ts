@@ -23,7 +23,15 @@ export function taskContainerSource(
   const startedAtMs = task.runningAtMs || task.status.atMs;
   const endedAtMs = isTerminal(task.status.state) ? task.status.atMs : 0;
   const [compose, { serviceName }] = [composeIdentityOf(task), task];
-  return { name, compose, serviceName, createdAtMs, startedAtMs, endedAtMs, config: () => configOf(expandTask(task, node)) };
+  return {
+    name,
+    compose,
+    serviceName,
+    createdAtMs,
+    startedAtMs,
+    endedAtMs,
+    config: () => configOf(expandTask(task, node)),
+  };
 }
 
 /** The name and labels of the task's container. */

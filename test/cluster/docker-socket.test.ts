@@ -45,7 +45,11 @@ test("under up, the socket shows Compose's names, labels and networks, also afte
   const list = (filters: object): Promise<ContainerSummary[]> =>
     api.ok(`GET /containers/json?all=1&${filtered(filters)}`);
   const namesOf = async (filters: object): Promise<string[]> => (await list(filters)).flatMap(({ Names }) => Names);
-  const ofDb = { label: ["project=shop", "service=db", "container-number=1", "oneoff=False"].map((each) => `com.docker.compose.${each}`) };
+  const ofDb = {
+    label: ["project=shop", "service=db", "container-number=1", "oneoff=False"].map(
+      (each) => `com.docker.compose.${each}`,
+    ),
+  };
   await project.run("up", "-q");
   assert.deepEqual(await namesOf({ name: ["^/shop-watcher-1$"] }), ["/shop-watcher-1"]);
   assert.deepEqual(await namesOf({ name: ["shop_db"] }), ["/the-db"]);

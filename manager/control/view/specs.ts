@@ -41,11 +41,14 @@ export const taskSpec: Mask<Specs.TaskSpec> = maskOf<Specs.TaskSpec>()(["forceUp
   limits: resources,
   reservations: resources,
   restart: maskOf<Specs.RestartPolicy>()(["condition", "delayMs", "maxAttempts", "windowMs", "maxDelayMs"], {}),
-  placement: maskOf<Specs.Placement>()(["constraints", "maxReplicasPerNode", "strategy", "affinities", "follows", "beside"], {
-    preferences: each(maskOf<Specs.PlacementPreference>()(["spread"], {})),
-    platforms: each(platform),
-    imagePlatforms: each(platform),
-  }),
+  placement: maskOf<Specs.Placement>()(
+    ["constraints", "maxReplicasPerNode", "strategy", "affinities", "follows", "beside"],
+    {
+      preferences: each(maskOf<Specs.PlacementPreference>()(["spread"], {})),
+      platforms: each(platform),
+      imagePlatforms: each(platform),
+    },
+  ),
   networks: each(maskOf<Specs.NetworkAttachmentConfig>()(["target", "aliases", "addresses", "driverOptions"], {})),
 });
 

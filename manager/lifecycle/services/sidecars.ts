@@ -22,7 +22,10 @@ export function sidecarsOf(view: ReadTx, target: Spec): readonly Spec[] {
 }
 
 function followersOf(view: ReadTx, target: Spec): readonly Spec[] {
-  return view.services.byFollowed(target.name).map(({ spec }) => spec).filter((spec) => isSameStack(spec, target) && spec.task.placement.follows.includes(target.name));
+  return view.services
+    .byFollowed(target.name)
+    .map(({ spec }) => spec)
+    .filter((spec) => isSameStack(spec, target) && spec.task.placement.follows.includes(target.name));
 }
 
 /** Throws InvalidArgument if the spec is not valid as a sidecar, or as the target of existing ones. */

@@ -10,7 +10,11 @@ import type { WriteTx } from "../../persistence/store/tx.ts";
 export function updatedNetwork(spec: NetworkSpec, { attachable, labels }: Changeable): NetworkSpec {
   const { [COMPOSE_PROJECT_LABEL]: _, ...others } = spec.labels;
   const project = labels[COMPOSE_PROJECT_LABEL];
-  return { ...spec, attachable, labels: project === undefined ? others : { ...others, [COMPOSE_PROJECT_LABEL]: project } };
+  return {
+    ...spec,
+    attachable,
+    labels: project === undefined ? others : { ...others, [COMPOSE_PROJECT_LABEL]: project },
+  };
 }
 
 type Changeable = Pick<NetworkSpec, "attachable" | "labels">;

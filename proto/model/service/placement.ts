@@ -42,6 +42,9 @@ function isPlatform({ description: { platform } }: NormalizedNode, wanted: Platf
 }
 
 /** The names of the services on whose node this one runs. */
-export function followedNames(name: string, { beside, follows }: Pick<Placement, "beside" | "follows">): readonly string[] {
+export function followedNames(
+  name: string,
+  { beside, follows }: Pick<Placement, "beside" | "follows">,
+): readonly string[] {
   return follows.length > 0 || beside === undefined || beside === name ? follows : [beside];
 }

@@ -46,5 +46,10 @@ export function isRemoval({ action }: Pick<DeploymentStep, "action">): boolean {
 
 /** The step without the object that it writes. A removal keeps its record of an encrypted network. */
 export function withoutPayload(step: NormalizedStep): NormalizedStep {
-  return { ...step, network: isRemoval(step) || step.action === Action.UPDATE ? step.network : undefined, file: undefined, service: undefined };
+  return {
+    ...step,
+    network: isRemoval(step) || step.action === Action.UPDATE ? step.network : undefined,
+    file: undefined,
+    service: undefined,
+  };
 }

@@ -40,7 +40,10 @@ export function discoveryOf(service: Service, scope: StackScope): Discovery {
     ...external.map(parseLink),
     ...links.map(parseLink).map(({ alias, target }) => ({ alias, target: fullName(scope, target) })),
   ];
-  return { links: Object.fromEntries(all.map(({ alias, target }) => [alias.toLowerCase(), target])), containerName: name || undefined };
+  return {
+    links: Object.fromEntries(all.map(({ alias, target }) => [alias.toLowerCase(), target])),
+    containerName: name || undefined,
+  };
 }
 
 /** "TARGET" or "TARGET:ALIAS". */

@@ -28,7 +28,10 @@ export function checkExistingNetwork(draft: Draft, requested: NetworkSpec): void
   if (differing !== "")
     lose(draft, "networks", { subject, message: `it exists and differs in ${differing}; ${NETWORK_FIX}` });
   const keepsEncryption = hasEncryptedOption(found.spec) && !hasEncryptedOption(requested);
-  if (keepsEncryption || !equalValues(updatedNetwork(found.spec, requested).labels, labelled(requested, draft.stack).labels))
+  if (
+    keepsEncryption ||
+    !equalValues(updatedNetwork(found.spec, requested).labels, labelled(requested, draft.stack).labels)
+  )
     draft.warnings.push(
       asWarning(
         "network-setting-ignored",

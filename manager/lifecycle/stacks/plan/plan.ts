@@ -108,7 +108,9 @@ function planNetwork(draft: Draft, requested: NetworkSpec): void {
   const info = { kind: StepKind.NETWORK, name, objectId: found.id };
   const updated = updatedNetwork(found.spec, network);
   const differences = [
-    ...(updated.attachable === found.spec.attachable ? [] : [`~ attachable: ${!updated.attachable} -> ${updated.attachable}`]),
+    ...(updated.attachable === found.spec.attachable
+      ? []
+      : [`~ attachable: ${!updated.attachable} -> ${updated.attachable}`]),
     ...(equalValues(updated.labels, found.spec.labels) ? [] : ["~ labels"]),
   ];
   if (differences.length === 0) draft.add(info);

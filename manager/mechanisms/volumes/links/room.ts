@@ -63,7 +63,9 @@ export function whyCannotJoin(
 
 function hasLinks(tx: ReadTx, { id, spec: { task } }: NormalizedService): boolean {
   const users = task.container.mounts.flatMap(({ source }) => tx.services.byVolume(source));
-  return task.placement.follows.length > 0 || task.placement.beside !== undefined || users.some((user) => user.id !== id);
+  return (
+    task.placement.follows.length > 0 || task.placement.beside !== undefined || users.some((user) => user.id !== id)
+  );
 }
 
 export function claimsRoom({ spec: { endpoint, task } }: NormalizedService): boolean {

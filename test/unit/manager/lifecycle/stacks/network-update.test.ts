@@ -9,7 +9,8 @@ import { shop } from "../../../deploy/docker/compose/support/project.ts";
 import { Bench } from "../../control/users/deployer/support/bench.ts";
 
 function project(more = "", network = "{}"): StackSpec {
-  return shop(`{ services: { web: { image: "good:1" }, ${more} }, networks: { default: ${network} } }`, { isUp: true }).spec;
+  return shop(`{ services: { web: { image: "good:1" }, ${more} }, networks: { default: ${network} } }`, { isUp: true })
+    .spec;
 }
 
 function closed(spec: StackSpec): StackSpec {
