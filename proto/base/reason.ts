@@ -7,6 +7,8 @@ interface ErrorReasons {
   "deployment-failed": "stack";
   /** A deploy would change where data is stored, and the user has not agreed to that. */
   "data-changes": never;
+  /** The stack of `up` or `down` belongs to another project, or may. */
+  "other-project": never;
   /** A call would end backups or replicas, or remove backups. Repeating it with `losses` confirms that. */
   "protection-ends": "losses";
   /** A long operation blocks the request. `id` is for `operation wait` and `operation cancel`. */

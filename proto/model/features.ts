@@ -57,6 +57,14 @@ export const VOLUME_CONVERSION: Feature = {
   otherwise: "refuse",
 };
 
+/** Until it is stored, every `up` and `down` is compared with the stack's services. */
+export const STACK_PROJECTS: Feature = {
+  level: 5,
+  what: "the project of a stack",
+  fields: ["StackProject"],
+  otherwise: "leave out at first",
+};
+
 /** A feature that code refers to (`tx.allows`, `tx.require`) is exported above and must be listed here too. */
 export const FEATURES: readonly Feature[] = [
   MIGRATED_LEVEL,
@@ -68,6 +76,7 @@ export const FEATURES: readonly Feature[] = [
   LIMITED_VIEWERS,
   { level: 5, what: "keeping services on one node", fields: ["TaskSpec.placement.beside?"], otherwise: "refuse" },
   { level: 5, what: "container_name", fields: ["TaskSpec.discovery.containerName?"], otherwise: "leave out at first" },
+  STACK_PROJECTS,
   // If an older manager drops it, scaling up again only needs the mount option per-node.
   {
     level: 5,

@@ -40,13 +40,13 @@ export async function showDeployment(
 export async function remove(
   context: Context,
   names: readonly string[],
-  { detach, expire, yes }: Pick<StackRemoval, "detach" | "expire"> & { readonly yes?: boolean },
+  { claim, detach, expire, yes }: Pick<StackRemoval, "claim" | "detach" | "expire"> & { readonly yes?: boolean },
 ): Promise<void> {
   // An unknown context is not an error of one stack.
   await context.control();
   await forEachRef(context, names, (name) =>
     showDeployment(context, (on) =>
-      removeStack(context, { name, detach, expire, confirm: confirmUnless(context, yes) }, on),
+      removeStack(context, { name, claim, detach, expire, confirm: confirmUnless(context, yes) }, on),
     ),
   );
 }
@@ -54,7 +54,7 @@ export async function remove(
 export async function removeWithVolumes(
   context: Context,
   project: StackSource & { readonly name: string },
-  yes: boolean | undefined,
+  { claim, yes }: Pick<StackRemoval, "claim"> & { readonly yes?: boolean },
 ): Promise<void> {
   const { projectVolumes } = await import("../../client/operations/up/volumes.ts");
   const { name: stack } = project;
@@ -62,7 +62,7 @@ export async function removeWithVolumes(
   await projectVolumes(context, project);
   const control = await context.control();
   await showDeployment(context, async (on) => {
-    await removeStack(context, { name: stack, detach: false, confirm: confirmUnless(context, yes) }, on);
+    await removeStack(context, { name: stack, claim, detach: false, confirm: confirmUnless(context, yes) }, on);
     const { deleted = [], kept = [] } = await projectVolumes(context, project);
     await forEachRef(context, deleted, async (name) => {
       await control.removeStackVolume({ name, stack }, { signal: context.signal });

@@ -55,9 +55,13 @@ export function addDown(command: Command, context: Context): void {
       // An unset variable in a script must not select the default project.
       if (flags.projectName === "") throw invalid("the project name is empty: pass the stack's name with -p");
       const { remove, removeWithVolumes } = await import("./progress.ts");
-      if (flags.volumes === true) return removeWithVolumes(context, await projectOf(context, flags), flags.yes);
-      const name = flags.projectName ?? (await projectOf(context, flags)).name;
-      await remove(context, [name], flags);
+      if (flags.projectName !== undefined && flags.volumes !== true) return remove(context, [flags.projectName], flags);
+      const { claimOf } = await import("../../client/operations/project/claim.ts");
+      const project = await projectOf(context, flags);
+      const options = { ...flags, claim: await claimOf(context, project) };
+      await (flags.volumes === true
+        ? removeWithVolumes(context, project, options)
+        : remove(context, [project.name], options));
     });
 }
 

@@ -40,7 +40,8 @@ export function redactFor<K extends Kind>(
 
 /** Whether the object is omitted from events, history and watches. */
 export function isHidden({ kind, object }: Pick<StoreEvent, "kind" | "object">): boolean {
-  if (kind === "userCa" || kind === "signIn" || kind === "issuer" || kind === "stackVersion") return true;
+  if (kind === "userCa" || kind === "signIn" || kind === "issuer") return true;
+  if (kind === "stackVersion" || kind === "stackProject") return true;
   return kind === "registryCredential" && !isClusterCredential(object as Objects["registryCredential"]);
 }
 

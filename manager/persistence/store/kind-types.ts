@@ -25,6 +25,7 @@ import type {
   NormalizedTask,
   NormalizedVolumeCopy,
 } from "../../../proto/model/objects.ts";
+import type { NormalizedStackProject } from "../../../proto/model/service/project-identity.ts";
 import type { NormalizedStackVersion } from "../../../proto/model/service/stack-versions.ts";
 import type { NormalizedStep, NormalizedDeployment } from "../../../proto/model/service/stack.ts";
 import type { ImageCheck } from "../../../proto/gen/alerts.ts";
@@ -133,6 +134,7 @@ export interface Types {
     readonly lookups: { readonly byDeployment: string; readonly byObject: string; readonly byFollowed: string };
   };
   readonly stackVersion: { readonly object: NormalizedStackVersion; readonly lookups: { readonly byStack: string } };
+  readonly stackProject: { readonly object: NormalizedStackProject; readonly lookups: { readonly byStack: string } };
   readonly expiration: { readonly object: NormalizedExpiry; readonly lookups: { readonly byStack: string } };
   readonly userCa: { readonly object: NormalizedUserCa; readonly lookups: unknown };
   readonly user: {

@@ -39,6 +39,7 @@ import {
   normalizeService,
   normalizeTask,
 } from "../../../proto/model/objects.ts";
+import { StackProject } from "../../../proto/gen/stack-projects.ts";
 import { StackVersion } from "../../../proto/gen/stack-versions.ts";
 import { Deployment, DeploymentStep, StackExpiry } from "../../../proto/gen/stacks.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
@@ -260,6 +261,12 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     normalize: withMeta,
     lookups: { byStack: by(({ stack }) => stack) },
     secrets: { source: "never shown", fingerprints: "never shown" },
+  },
+  stackProject: {
+    message: StackProject,
+    normalize: withMeta,
+    lookups: { byStack: by(({ stack }) => stack) },
+    secrets: {},
   },
   expiration: {
     message: StackExpiry,

@@ -11,6 +11,7 @@ import { IGNORE_UNAVAILABLE } from "../../../../proto/model/service/cluster-loss
 import { type ValueOptions, shownDifferences } from "../../../../proto/model/service/hidden-values.ts";
 import { detachedDeployWarnings } from "../../../../proto/model/volume/schedule-end.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
+import { withCheckedProject } from "../project/claim.ts";
 import type { ImageKept } from "../service/images.ts";
 import { prepareUp } from "../up/prepare.ts";
 import { replaceAndSend, replacementText } from "../up/replace.ts";
@@ -38,10 +39,10 @@ export async function planStack(
   request: StackDeployRequest,
   onProgress: OnProgress<ImageKept | FilesStored | ExpiryEvent>,
 ): Promise<{ readonly steps: readonly PlannedStep[]; readonly dataChanges?: string }> {
-  const expiry = await checkedExpiry(client, request);
+  const checked = await withCheckedProject(client, request, await checkedExpiry(client, request));
   const { logins, replacements = [], spec } = await prepare(client, { ...request, plan: true }, onProgress);
   const { ignore = [], prune = false, replaces } = request;
-  const options = { ...expiry, logins, ignore, prune, replaces, dryRun: true };
+  const options = { ...checked, logins, ignore, prune, replaces, dryRun: true };
   const response = await sendStack(client, spec, options, onProgress);
   reportExpiry(onProgress, request.name, response);
   reportWarnings(onProgress, replacements.map(replacementText));
@@ -57,7 +58,7 @@ export async function deployStack(
   onProgress: OnProgress<StackEvent | ImageKept>,
 ): Promise<StackResult> {
   const { name, detach = false, ignore = [], prune = false, rollback = true, timeoutMs = 0 } = request;
-  const expiry = await checkedExpiry(client, request);
+  const checked = await withCheckedProject(client, request, await checkedExpiry(client, request));
   const prepared = await prepare(client, { ...request, plan: false }, onProgress);
   const { builtImages = [], logins, replacements = [], source, spec, unchecked } = prepared;
   const specs = spec.services.map((service) => normalizeServiceSpec(service.spec));
@@ -66,7 +67,7 @@ export async function deployStack(
   const dataChanges =
     replacements.length === 0 ? undefined : await confirmDataChanges(client, { spec, logins, replacements }, request);
   const options = {
-    ...expiry,
+    ...checked,
     builtImages,
     dataChanges,
     ignore,

@@ -24,6 +24,14 @@ export interface StackText {
   readonly text: string;
 }
 
+export interface LocalProject {
+  readonly directory: string;
+  /** The caller's environment, without the project's env files. */
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** The caller chose the stack's name, so the stack may be another project's. */
+  readonly isNameExplicit: boolean;
+}
+
 /** Needs one of `files`, `text` and `texts`. */
 export interface StackSource extends ConsentOptions {
   /** The paths of Compose files. Later files override earlier ones. */
@@ -45,6 +53,8 @@ export interface StackSource extends ConsentOptions {
   readonly ignore?: readonly string[] | undefined;
   /** Gives the files the meaning that they have for `tsswarm up`. `findProject` sets it. */
   readonly up?: boolean | undefined;
+  /** Keeps a deploy away from the stack of another project. `findProject` sets it. */
+  readonly localProject?: LocalProject | undefined;
   /** @internal The images that are built get names of the stack's own. */
   readonly renamesImages?: boolean | undefined;
   /** @internal Has the files that were already read. */

@@ -3,6 +3,7 @@
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { systemRandom } from "../../../../proto/base/random.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
+import type { ProjectClaim } from "../../../../proto/gen/stack-projects.ts";
 import { newId } from "../../../../proto/model/ids.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { removalWarnings } from "../../../../proto/model/volume/schedule-end.ts";
@@ -15,12 +16,14 @@ import { type StackEvent, type StackTarget, deploymentError, followDeployment, w
 export interface StackRemoval extends StackTarget, Confirmable {
   /** Also deletes the volumes and images. The stack must have an expiry. */
   readonly expire?: boolean | undefined;
+  /** @internal The removal fails if the stack is another project's. */
+  readonly claim?: ProjectClaim | undefined;
 }
 
 /** A missing stack causes only a warning. */
 export async function removeStack(
   client: OperationClient,
-  { name, confirm, detach, expire }: StackRemoval,
+  { name, claim: project, confirm, detach, expire }: StackRemoval,
   onProgress: OnProgress<StackEvent>,
 ): Promise<void> {
   const control = await client.control();
@@ -29,7 +32,7 @@ export async function removeStack(
   try {
     await confirmingLosses({ confirm }, (confirmedLosses) =>
       retry(client, () =>
-        control.removeStack({ stack: name, requestId, expire, confirmedLosses }, { signal: client.signal }),
+        control.removeStack({ stack: name, requestId, expire, confirmedLosses, project }, { signal: client.signal }),
       ),
     );
   } catch (error) {

@@ -48,6 +48,7 @@ import { fingerprintsOf } from "../plan/drift.ts";
 import { addStackVersion, checkReplaces } from "../stored-files.ts";
 import { belongsTo, labelled, membersOf } from "../../services/ownership/stack-members.ts";
 import { planStack } from "../plan/plan.ts";
+import { checkProject, claimStack } from "../project/claim.ts";
 import { nextDeployment, submitDeployment } from "./submit.ts";
 import { checkVolumeDrivers } from "../plan/volume-drivers.ts";
 import { findDeployment } from "./watch.ts";
@@ -89,6 +90,7 @@ export async function* deployStack(
   checkNumber({ path: "timeout_ms", value: options.timeoutMs }, { min: 0, max: TIMEOUT_MAX_MS });
   const logins = checkedCredentials(options.logins?.logins ?? [], deps.random, context);
   const info = deploymentMetadata(deps, options, context);
+  const claim = { ...info, project: options.project, isRemoval: false };
   const deployment = nextDeployment(real, { ...info, noRollback });
   const listsObstacles = dryRun && options.listObstacles === true;
   const draft = new Draft({
@@ -134,6 +136,7 @@ export async function* deployStack(
   };
   let changes: readonly WarningText[] = [];
   if (dryRun) {
+    checkProject(real, claim);
     if (options.requireIdle === true) checkIdle(deps, real, stack.name);
     checkReplaces(real, options);
     await plan();
@@ -144,18 +147,21 @@ export async function* deployStack(
     if (draft.rejected.size === 0)
       for (const { step } of draft.steps) deps.store.dryRun((tx) => tx.deploymentSteps.create(step));
   } else if (deploymentOf(real, info) === undefined) {
+    checkProject(real, claim);
     checkIdle(deps, real, stack.name);
     await plan();
     const timeoutMs = options.timeoutMs || defaultTimeoutMs(draft);
     const fingerprints = await fingerprintsOf(draft, stack);
     const accept = (tx: WriteTx): void => {
       // A large deployment is stored in several transactions, and another stack's may have come between them.
+      claimStack(tx, claim);
       checkOthers(tx);
       putExpiry(tx, stack.name, plannedExpiry(tx, deploy, tx.atMs));
     };
     await submitDeployment(
       deps.store,
       (tx) => {
+        checkProject(tx, claim);
         checkIdle(deps, tx, stack.name);
         checkReplaces(tx, options);
         deps.admitStack?.(tx, draft);
@@ -192,6 +198,7 @@ export async function removeStack(deps: StackDeps, request: StackRequest, contex
   const { author, id, stack } = info;
   if (deploymentOf(store.view(), info) === undefined)
     await submitDeployment(store, (tx) => {
+      claimStack(tx, { ...info, project: request.project, isRemoval: true });
       if (request.expire === true) expireNow(tx, info);
       const command = request.expire === true ? "stack expire" : "stack rm";
       const keepsData = !hasExpired(expiryOf(tx, stack));

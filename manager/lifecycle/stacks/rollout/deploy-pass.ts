@@ -14,6 +14,7 @@ import { advanceRollout } from "./rollout.ts";
 import { advanceRemoval, release } from "./remove.ts";
 import { TransactionFull, type Turn, beginTurn, write } from "./turn.ts";
 import type { NodeReports } from "../unreachable.ts";
+import { settleProject } from "../project/record.ts";
 import { settleVersions } from "../versions.ts";
 
 /** Poll interval without task or service events, to notice timeouts and down nodes. */
@@ -45,7 +46,9 @@ export class DeployPass implements Pass {
       const stack = object.spec.labels[STACK_LABEL];
       if (stack !== undefined) this.#dirty.add(stack);
     }
-    if (kind === "deployment" || kind === "stackVersion") this.#dirty.add(object.stack);
+    // The record of the stack's project is deleted with its last volume.
+    if (kind === "volume" && object.stack && (action === "remove" || object.missing)) this.#dirty.add(object.stack);
+    if (kind === "deployment" || kind === "stackVersion" || kind === "stackProject") this.#dirty.add(object.stack);
     else if (kind === "task" || kind === "service") {
       const labels = kind === "task" ? object.serviceLabels : object.spec.labels;
       const wake = this.#wakes.get(labels[STACK_LABEL] ?? "");
@@ -69,6 +72,7 @@ export class DeployPass implements Pass {
   #stack(tx: WriteTx, stack: string, run: TimedRun): number {
     this.#wakes.delete(stack);
     settleVersions({ ...run, tx }, stack);
+    settleProject({ ...run, tx }, stack);
     const { looks } = tx;
     const deployments = tx.deployments.byStack(stack);
     const at = earlier(

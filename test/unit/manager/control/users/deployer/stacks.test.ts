@@ -4,8 +4,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FileKind } from "../../../../../../proto/gen/files.ts";
 import { FileSpec } from "../../../../../../proto/gen/specs.ts";
+import { ProjectClaim } from "../../../../../../proto/gen/stack-projects.ts";
 import type { StackSpec } from "../../../../../../proto/gen/stacks.ts";
 import { DeploymentState } from "../../../../../../proto/model/service/stack.ts";
+import { stackMessages } from "../../../../../../proto/rpc/stack-messages.ts";
 import { LOCAL } from "../../../../../support/clusters/network-control.ts";
 import { shop, web } from "../../../../deploy/docker/compose/support/project.ts";
 import { BANK, Bench, HOST_BIND, assertDenied, service } from "./support/bench.ts";
@@ -50,6 +52,18 @@ test("an ordinary stack needs only its port, and an admin's deploy of it replace
   await bench.ci.removeStack({ stack: "shop", requestId: "" }, LOCAL);
   bench.finish();
   assert.deepEqual(Object.keys(bench.running()), ["bank_db"]);
+});
+
+test("a deployer's project owns its stack, and a rejection does not show the owner's host or path", async () => {
+  const bench = await Bench.open();
+  const at = (path: string) => ({ project: ProjectClaim.create({ identity: { host: "laptop", path } }) });
+  await bench.submit(stack(web()), at("/home/ann/shop"));
+  bench.finish();
+  const rejection = /stack shop belongs to another project, and this one is \/srv\/shop on laptop/;
+  const context = { ...LOCAL, caller: { kind: "user", name: "ci", keyHash: "", addr: "" }, user: bench.user } as const;
+  const deploy = bench.ci.deployStack(stackMessages(stack(web()), at("/srv/shop")), context);
+  await assert.rejects(Array.fromAsync(deploy), rejection);
+  await assert.rejects(bench.ci.removeStack({ stack: "shop", requestId: "", ...at("/srv/shop") }, context), rejection);
 });
 
 test("one denial names every missing grant", async () => {
