@@ -16,7 +16,7 @@ import type { TunnelSupport } from "../../proto/gen/tunnel.ts";
 import type { AttachmentClient } from "../../proto/model/network/attachment-client.ts";
 import { type ReservedPort, reservedPorts } from "../../proto/model/network/reserved-ports.ts";
 import type { NodeAddress } from "./path/data-path.ts";
-import { hasNetworksFirst, networksFirst } from "./device/interface-names.ts";
+import { type Naming, chooseNaming, findNaming, withNames } from "./device/interface-names.ts";
 import type { DefaultBridge } from "./bridge/default-bridge.ts";
 import type { PortUser } from "./bridge/shared-ports.ts";
 import { NetworkDiagnostics, type DiagnosedNode } from "./path/diagnostics.ts";
@@ -27,7 +27,7 @@ import { ProtectionFile, mayChangeProtection } from "./table/protection-file.ts"
 import { TableFile } from "./table/table-file.ts";
 import { NetworkTableCopy } from "./table/table.ts";
 import { TableWaiters } from "./table/table-waiters.ts";
-import { addressesOf, isBridged, namespaceOf } from "./task-mode.ts";
+import { addressesOf, isBridged, isForwarder, namespaceOf } from "./task-mode.ts";
 import type { KeyCopy } from "./tunnel/keys.ts";
 import type { WireguardTunnel } from "./tunnel/tunnel.ts";
 import { type WithdrawTask, Withdrawals } from "./withdrawals.ts";
@@ -245,15 +245,17 @@ export class ClusterNetworks {
         addressesOf(network, this.#table.networks, []),
       );
     const needsBridge = isBridged(network, this.#table.networks);
-    if (network.networks.length === 0 || this.#table.nodes.get(this.#nodeId ?? "")?.networkIsolation !== true) {
+    const isIsolated = this.#table.nodes.get(this.#nodeId ?? "")?.networkIsolation === true;
+    const naming = chooseNaming(network, this.#table, isIsolated);
+    if (network.networks.length === 0 || (naming === "bridge first" && !isForwarder(network))) {
       if (needsBridge) await bridge.attach(containerId, pid, signal);
-      await this.#attachNetworks(request, "bridge first", signal);
+      await this.#attachNetworks(request, naming, signal);
       return;
     }
     // Programs list interfaces in the order of their creation, and many use the first address that they find.
-    await this.#attachNetworks(request, "networks first", signal);
+    await this.#attachNetworks(request, naming, signal);
     if (!needsBridge) return;
-    await bridge.attach(containerId, pid, signal, `eth${network.networks.length}`);
+    await bridge.attach(containerId, pid, signal, `eth${naming === "bridge first" ? 0 : network.networks.length}`);
     await this.#turn.run(() => this.#components.restoreRoutes(containerId, signal), signal);
   }
 
@@ -431,7 +433,7 @@ export class ClusterNetworks {
 
   async #attachNetworks(
     { containerId, network, pid }: NetworkAttachRequest,
-    naming: "bridge first" | "networks first" | "as found",
+    naming: Naming | "as found",
     signal: AbortSignal,
   ): Promise<void> {
     const { dnsServers, networks, taskId } = network;
@@ -444,12 +446,10 @@ export class ClusterNetworks {
         if (entry === undefined) throw unknown(networkId);
         return { network: entry, addresses };
       });
-      const isNamed =
-        naming === "as found"
-          ? await hasNetworksFirst(this.#options.bridge.worker, { pid, attachments: unnamed })
-          : naming === "networks first";
-      const attachments = isNamed ? networksFirst(unnamed) : unnamed;
-      await this.#components.attach({ containerId, taskId, pid, attachments, dnsServers }, signal);
+      const { worker } = this.#options.bridge;
+      const actual = naming === "as found" ? await findNaming(worker, { pid, attachments: unnamed }) : naming;
+      const sandbox = { containerId, taskId, pid, attachments: withNames(unnamed, actual), dnsServers };
+      await this.#components.attach({ ...sandbox, ...(isForwarder(network) && { isForwarder: true }) }, signal);
     }, signal);
   }
 

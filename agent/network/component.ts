@@ -31,6 +31,8 @@ export interface NetworkSandbox {
   readonly dnsServers: readonly string[];
   /** Set for a standalone container, whose DNS server is run by the local networks. */
   readonly isStandalone?: true;
+  /** Set if the traffic that it forwards must reach its networks' services too. */
+  readonly isForwarder?: true;
 }
 
 export interface AttachedNetwork {

@@ -24,6 +24,11 @@ export function isBridged(request: NetworkRequest, known: Known): boolean {
   return !isInternalOnly(networks) && (!hasOwnGateway || request.ports.some(isHostPort));
 }
 
+/** Whether the task may be a VPN server or another router that was written for Compose's bridge networks. */
+export function isForwarder({ hasDiscovery, managesNetwork }: NetworkRequest): boolean {
+  return hasDiscovery === true && managesNetwork === true;
+}
+
 /** `bridged` holds the container's addresses on the default bridge. */
 export function addressesOf(
   { isRouted = false, networks }: NetworkRequest,

@@ -1,5 +1,5 @@
 // One project on a bridge network across nodes: names before a task is healthy, a DNS server at a static address, and
-// ports on one address through a daemon restart and an update by Docker's API.
+// ports on one address through a daemon restart and an update by Docker's API. A VPN server forwards traffic.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -35,6 +35,13 @@ services:
     networks: { default: { ipv4_address: 10.213.7.2 } }
     healthcheck: { test: "wget -qO- http://Mail.Broker/", interval: 1s, timeout: 2s, retries: 30 }
     ports: ["127.0.0.2:8080:80", "[::1]:8081:80", "${W1}:8082:80", "127.0.0.1:8082:80", "127.0.0.1::80", "127.0.0.1:53:53/udp", "[::1]:53:53/udp"]
+  vpn:
+    <<: *base
+    cap_add: [NET_ADMIN]
+    sysctls: [net.ipv4.ip_forward=1]
+    ports: ["8051:80"]
+    deploy: { placement: { constraints: [node.hostname==w1] } }
+  tunnel: { <<: *base, cap_add: [NET_ADMIN] }
 networks:
   default: { driver: bridge, ipam: { config: [{ subnet: 10.213.7.0/24 }] } }`,
 });
@@ -77,6 +84,37 @@ test("Compose's container name resolves, and a second up changes nothing", async
   assert.deepEqual(await project.taskIds("broker", "web"), tasks);
 });
 
+test("a service's names resolve to the address that its connections come from", async () => {
+  const names = { broker: ["broker", "Mail.Broker", "mail-broker-1"], web: ["web", "mail-web-1"] };
+  for (const [service, all] of Object.entries(names)) {
+    const caller = /^client: (.*):/m.exec(await project.exec(service, "wget -qO- http://vpn/"))?.[1];
+    const answers = await project.exec("vpn", all.map((name) => `nslookup -type=a ${name}.`).join(";"));
+    assert.deepEqual(
+      answers.match(/10\.213\.7\.\d+/g),
+      all.map(() => caller),
+      service,
+    );
+    const reverse = await project.exec("vpn", `nslookup -type=a $(nslookup ${caller} | sed -n 's/.*name = //p').`);
+    assert.equal(/10\.213\.7\.\d+/.exec(reverse)?.[0], caller, reverse);
+  }
+});
+
+test("the clients of a VPN server that masquerades on eth0 reach other hosts and the services", async () => {
+  for (const service of ["vpn", "tunnel"])
+    assert.match(await project.exec(service, "ip route"), /^default .*dev eth0/m);
+  assert.match(await project.exec("broker", "ip address show eth0"), /inet 10\.213\.7\./);
+  const [vpn] = await lab.untilRunning("mail_vpn", 1);
+  const broker = /10\.213\.7\.\d+/.exec(await project.exec("web", "nslookup -type=a broker."))?.[0];
+  const pid = vpn?.status.container?.pid;
+  const script = `ip link add client type veth peer name wg0 netns ${pid}
+    nsenter --net=/proc/${pid}/ns/net sh -ec 'ip address add 10.8.0.1/24 dev wg0; ip link set wg0 up
+      nft "table ip nat { chain out { type nat hook postrouting priority 100; oifname eth0 masquerade; }; }"'
+    ip address add 10.8.0.2/24 dev client; ip link set client up; ip route add default via 10.8.0.1
+    for host in ${lab.address("m1")}:9092 ${broker} 10.213.7.2; do curl -so /dev/null -m 10 -w '%{http_code} ' $host; done`;
+  const { stderr, stdout } = await lab.on("w1", ["unshare", "--net", "sh", "-ec", script]);
+  assert.equal(stdout, "200 200 200 ", stderr);
+});
+
 test("a DNS server answers at its static address and on its loopback UDP ports", async (t) => {
   const [web] = await lab.untilRunning("mail_web", 1);
   const server = spawn(
@@ -106,10 +144,13 @@ test("a port is open on its address and nowhere else", async () => {
 });
 
 test("a daemon restart and an update through Docker's API keep the addresses", async () => {
+  const interfaces = await project.exec("vpn", "ip -o link | grep eth[0-9]");
   await lab.kill("w1");
   assert.ok(await lab.http("w1", "http://127.0.0.2:8080/"));
   await lab.start("w1");
   await untilPasses(assertPorts);
+  await untilPasses(async () => assert.match(await project.exec("vpn", "nslookup -type=a web."), /10\.213\.7\.2/));
+  assert.equal(await project.exec("vpn", "ip -o link | grep eth[0-9]"), interfaces);
   const api = async (path: string, ...flags: string[]): Promise<string> => {
     const socket = `${dirname(labNodePaths(lab.lab.name, "m1").socket)}/docker.sock`;
     const ran = await lab.on("m1", [

@@ -316,6 +316,74 @@ function tests(): void {
     }
   });
 
+  /** The addresses that `to` sees for TCP and UDP, over IPv4 and then IPv6. */
+  async function sourcesOf(from: OverlayTask, to: OverlayTask): Promise<readonly string[]> {
+    const seen = new Set<string>();
+    for (const host of [to.v4, to.v6])
+      for (const protocol of ["tcp", "udp"] as const)
+        seen.add((await from.peer.call({ host, port: 80, protocol })).split(" ")[1] ?? "lost");
+    return [...seen];
+  }
+
+  test("a single replica connects from its virtual IP through ten start-first updates between nodes", async () => {
+    lab.discovery = { single: true, fixedAddresses: [] };
+    const agents = [await lab.addTask("agent", 0), await lab.addTask("agent", 1)];
+    let old = await lab.addTask("web", 0);
+    for (let update = 1; update <= 10; update++) {
+      const next = await lab.addTask("web", update % 2);
+      await lab.apply();
+      for (const agent of agents)
+        for (const task of [old, next]) assert.deepEqual(await sourcesOf(task, agent), [VIRTUAL.v4, VIRTUAL.v6]);
+      await lab.endTask(old);
+      await lab.apply();
+      for (const agent of agents) assert.equal(await lab.ask(agent, VIRTUAL.v4), next.name);
+      old = next;
+    }
+  });
+
+  test("replicas share their virtual IP only for other services that use it", async () => {
+    lab.discovery = { single: false, fixedAddresses: [] };
+    const [first, second, client] = await webAndClient();
+    assert.deepEqual(await sourcesOf(second, client), [second.v4, second.v6]);
+    for (const task of [client, first]) for (const address of Object.values(VIRTUAL)) await lab.ask(task, address);
+    assert.deepEqual(await sourcesOf(second, first), [second.v4, second.v6]);
+    for (const task of [first, second]) assert.deepEqual(await sourcesOf(task, client), [VIRTUAL.v4, VIRTUAL.v6]);
+    const samePort = [first, second].map(({ peer }) => peer.open({ host: client.v4, port: 80, localPort: 999 }));
+    for (const { said } of await Promise.all(samePort)) assert.equal(said.split(" ")[1], VIRTUAL.v4);
+  });
+
+  test("a task keeps its source if it has a fixed address, or reuses that of another service", async () => {
+    const [web, client] = [await lab.addTask("web", 1), await lab.addTask("client", 0)];
+    lab.discovery = { single: true, fixedAddresses: [{ networkId: "app", address: web.v4 }] };
+    await lab.apply();
+    assert.deepEqual(await sourcesOf(web, client), [web.v4, VIRTUAL.v6]);
+    inside(client.peer, "nft flush map inet tsswarm-services callers6");
+    assert.deepEqual(await lab.repair(0), [`the virtual IP rules of task ${client.name}`]);
+    assert.deepEqual(await sourcesOf(web, client), [web.v4, VIRTUAL.v6]);
+    assert.deepEqual(await lab.repair(0), []);
+    await lab.endTask(web);
+    await lab.apply();
+    const other = await lab.addSuccessor(web);
+    await lab.apply();
+    assert.deepEqual(await sourcesOf(other, client), [web.v4, web.v6]);
+  });
+
+  test("a UDP flow from a removed task does not capture packets to its service", async () => {
+    lab.discovery = { single: true, fixedAddresses: [] };
+    const [old, client] = [await lab.addTask("web", 1), await lab.addTask("client", 0)];
+    await lab.apply();
+    const datagram = { protocol: "udp", port: 900, localPort: 900, withinMs: 200 } as const;
+    await old.peer.call({ ...datagram, host: client.v4 });
+    const next = await lab.addTask("web", 1);
+    await next.peer.serve({ port: 900, name: next.name });
+    await lab.endTask(old);
+    await lab.apply();
+    assert.match(
+      await client.peer.call({ ...datagram, host: VIRTUAL.v4, withinMs: 5_000 }),
+      new RegExp(`^${next.name} `),
+    );
+  });
+
   test("restores and reports deleted virtual IP rules", async () => {
     const [, , client] = await webAndClient();
     const broken = [

@@ -1,8 +1,9 @@
 // Maps each network address to a service, a task or a removed task, according to the network table. An update costs
 // time proportional to the entries that changed. Pure.
 
-import { stripPrefixLength } from "../../../proto/base/ip.ts";
+import { familyOf, stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { EndpointEntry, NetworkEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
+import { namedAddressesOf } from "../../../proto/model/network/discovery.ts";
 import { addressesOn, pairOf } from "../mesh/plan.ts";
 import { isReachable, textsOf } from "../overlay/plan.ts";
 import type { NetworkTable, TableChanges } from "../component.ts";
@@ -14,6 +15,13 @@ export type AddressTarget =
   | { readonly kind: "task" }
   /** The unassigned address of a removed task. Connections to it are reset. */
   | { readonly kind: "gone" };
+
+/** The tasks of a service with discovery, and the virtual IP that its name resolves to. All are of one family. */
+export interface CallerGroup {
+  readonly virtual: string;
+  readonly tasks: readonly string[];
+  readonly isSingle: boolean;
+}
 
 /** Addresses whose target changed, by network ID. */
 export type ChangedAddresses = ReadonlyMap<string, ReadonlySet<string>>;
@@ -39,6 +47,10 @@ interface NetworkIndex {
   /** The number of tasks with each address. A replacement can appear before its predecessor is removed. */
   readonly living: Map<string, number>;
   readonly gone: Set<string>;
+  /** The services with discovery, by ID. */
+  readonly discovered: Map<string, ServiceEntry>;
+  /** By virtual IP. */
+  readonly callers: Map<string, CallerGroup>;
 }
 
 export class AddressDirectory {
@@ -68,6 +80,10 @@ export class AddressDirectory {
   addressesOn(networkId: string): readonly string[] {
     const known = this.#networks.get(networkId);
     return known === undefined ? [] : [...known.virtual.keys(), ...known.gone];
+  }
+
+  callersOn(networkId: string): readonly CallerGroup[] {
+    return [...(this.#networks.get(networkId)?.callers.values() ?? [])];
   }
 
   follow(table: NetworkTable, changes: TableChanges): ChangedAddresses {
@@ -107,6 +123,8 @@ export class AddressDirectory {
       virtualOf: new Map(),
       living: new Map(),
       gone: this.#networks.get(network.id)?.gone ?? new Set(),
+      discovered: new Map(),
+      callers: new Map(),
     };
     this.#networks.set(network.id, known);
     for (const after of table.endpoints.values()) this.#place(known, { before: undefined, after });
@@ -170,10 +188,13 @@ export class AddressDirectory {
     if (texts.join() !== before.join())
       for (const address of before) {
         known.virtual.delete(address);
+        known.callers.delete(address);
         this.#note(known, address);
       }
     if (texts.length === 0) known.virtualOf.delete(id);
     else known.virtualOf.set(id, texts);
+    if (texts.length === 0 || entry?.discovery === undefined) known.discovered.delete(id);
+    else known.discovered.set(id, entry);
     this.#updateBackends(known, id);
   }
 
@@ -183,13 +204,27 @@ export class AddressDirectory {
     const attachments = [...(known.attachments.get(serviceId)?.values() ?? [])];
     const isServed = attachments.some((each) => each.serving);
     const serving = attachments.flatMap((each) => ((isServed ? each.serving : each.isFallback) ? each.addresses : []));
+    const service = known.discovered.get(serviceId);
+    const named = service === undefined ? [] : namedAddressesOf(service, known.network.id);
+    const all = attachments.flatMap(({ addresses }) => addresses);
     for (const address of virtual) {
+      const tasks = all.filter((each) => familyOf(each) === familyOf(address));
+      const group = { virtual: address, tasks, isSingle: service?.discovery?.single === true };
+      this.#setCallers(known, address, named.includes(address) ? group : undefined);
       const backends = serving.filter((each) => each.includes(":") === address.includes(":")).sort();
       const before = known.virtual.get(address)?.backends;
       if (before?.join() === backends.join()) continue;
       known.virtual.set(address, { kind: "service", backends });
       this.#note(known, address);
     }
+  }
+
+  #setCallers(known: NetworkIndex, virtual: string, group: CallerGroup | undefined): void {
+    const before = known.callers.get(virtual);
+    if (before?.isSingle === group?.isSingle && before?.tasks.join() === group?.tasks.join()) return;
+    if (group === undefined) known.callers.delete(virtual);
+    else known.callers.set(virtual, group);
+    this.#note(known, virtual);
   }
 
   #note({ network }: NetworkIndex, address: string): void {

@@ -35,6 +35,8 @@ export interface Asker {
 
 interface Host extends Chosen {
   readonly address: string;
+  /** What other containers get instead of `address`. */
+  readonly serviceAddress?: string | undefined;
   readonly served: Served;
 }
 
@@ -76,10 +78,13 @@ export class NetworkNames {
     if (entry.records.length + entry.hosts.length === 0) return undefined;
     const record = merged(entry.records.map((each) => seenFrom(own, each)));
     if (record.addresses.length > 0 || entry.hosts.length === 0) return record;
-    const hosts = entry.hosts.map((host): Host => (own.includes(host.address) ? { ...host, served: "asker" } : host));
+    const hosts = entry.hosts.map((host): Host =>
+      own.includes(host.address) ? { address: host.address, served: "asker" } : host,
+    );
     const served = bestOf(hosts)?.served ?? "none";
-    const addresses = hosts.filter((host) => host.served === served).map(({ address }) => address);
-    return { addresses, lasting: false, served };
+    const best = hosts.filter((host) => host.served === served);
+    const addresses = [...new Set(best.map(({ address, serviceAddress }) => serviceAddress ?? address))];
+    return { addresses, lasting: best.every(({ serviceAddress }) => serviceAddress !== undefined), served };
   }
 
   /** One item for each meaning of the name. */

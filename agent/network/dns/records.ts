@@ -2,8 +2,9 @@
 // lookups. Pure.
 
 import { containerIdOf } from "../../../proto/base/container-id.ts";
-import { stripPrefixLength } from "../../../proto/base/ip.ts";
+import { familyOf, stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { EndpointEntry, NetworkAlias, ServiceEntry } from "../../../proto/gen/networks.ts";
+import { namedAddressesOf } from "../../../proto/model/network/discovery.ts";
 import { isHostName } from "../../../proto/model/task/host-name.ts";
 import { isReachable } from "../overlay/plan.ts";
 import type { NetworkTable } from "../component.ts";
@@ -27,8 +28,10 @@ export function namesOf(
       everywhere: everywhere.get(service.id) ?? [],
       choosersOf: choosersFor(table, service),
     });
-  for (const endpoint of table.endpoints.values())
-    addEndpoint(names, endpoint, choosersFor(table, services.get(endpoint.serviceId)));
+  for (const endpoint of table.endpoints.values()) {
+    const service = services.get(endpoint.serviceId);
+    addEndpoint(names, endpoint, { service, choosersOf: choosersFor(table, service) });
+  }
   return names;
 }
 
@@ -60,7 +63,10 @@ function reachedFrom(table: NetworkTable, nodeId: string): ReadonlyMap<string, E
 function addEndpoint(
   names: ReadonlyMap<string, NetworkNames>,
   endpoint: EndpointEntry,
-  choosersOf: (alias: NetworkAlias) => Choosers,
+  {
+    service,
+    choosersOf,
+  }: { readonly service?: ServiceEntry | undefined; readonly choosersOf: (alias: NetworkAlias) => Choosers },
 ): void {
   const { hostname, serviceId, serving, starting } = endpoint;
   const served = serving ? "most" : starting ? "starting" : "none";
@@ -77,9 +83,12 @@ function addEndpoint(
     collector.add("task", slotName(endpoint), { addresses: isStarted ? [address] : [], lasting: false, served });
     const { networkId } = attachment;
     const plain = isHostName(hostname) ? [{ name: hostname, networkId }] : [];
+    // The connections of a single replica come from its service's address, so all of its names must give that one.
+    const named = service?.discovery?.single === true ? namedAddressesOf(service, networkId) : [];
+    const serviceAddress = named.find((each) => familyOf(each) === familyOf(address));
     for (const host of [...plain, ...(endpoint.discovery?.hostnames ?? [])])
       if (host.networkId === networkId)
-        collector.addHost("host", host.name, { address, served, choosers: choosersOf(host) });
+        collector.addHost("host", host.name, { address, serviceAddress, served, choosers: choosersOf(host) });
   }
 }
 

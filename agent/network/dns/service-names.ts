@@ -4,6 +4,7 @@
 import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { EndpointEntry, NetworkAlias, ServiceEntry } from "../../../proto/gen/networks.ts";
 import { EndpointSpec_Mode } from "../../../proto/gen/specs.ts";
+import { namedAddressesOf } from "../../../proto/model/network/discovery.ts";
 import type { Choosers, NetworkNames, Served } from "./network-names.ts";
 
 export interface ServiceTasks {
@@ -50,7 +51,7 @@ function addOnNetwork(collector: NetworkNames, id: string, tasks: ServiceTasks):
     // A routed program may look for its peers before it listens.
     const unready = new Set([...early, ...named.filter(({ awaitsPorts }) => awaitsPorts === true)]);
     const started = [...serving, ...[...unready].flatMap(addressesOf)];
-    const addresses = isVirtual ? virtual : serving.length > 0 ? serving : started;
+    const addresses = isVirtual ? namedAddressesOf(service, id) : serving.length > 0 ? serving : started;
     // A program cannot listen on a virtual IP, and a health check must not be answered by another task.
     const selves = {
       addresses: named.filter(({ discovery }) => discovery !== undefined).flatMap(addressesOf),

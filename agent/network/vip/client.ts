@@ -4,7 +4,8 @@
 import { ipText } from "../../../proto/base/ip.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
-import type { AddressTarget } from "../direct/address-directory.ts";
+import type { AddressTarget, CallerGroup } from "../direct/address-directory.ts";
+import { CALLER_MAPS, type Callers, callerChangeMessages, wantedCallers } from "./callers.ts";
 import { deadConnections, staleFlows } from "./flows.ts";
 import {
   type VipChange,
@@ -28,6 +29,8 @@ export interface VipClientOptions {
   readonly turn: number;
   /** Returns the current target of an address on its networks. */
   readonly meaningOf: (address: string) => AddressTarget | undefined;
+  /** Returns the other services on its networks whose connections can appear to come from their virtual IPs. */
+  readonly callerGroups: () => readonly CallerGroup[];
   /** Called when the container starts or stops tracking an address. */
   readonly onKnown: (address: string, knows: boolean) => void;
 }
@@ -40,6 +43,8 @@ export class VipClient {
   readonly #stale = new Set<string>();
   /** Task addresses whose packets should no longer be queued. */
   readonly #met = new Set<string>();
+  /** The callers that were written to the namespace. */
+  #callers: Callers = new Map();
   /** Serializes changes. */
   readonly #turn = new Semaphore(1);
   /** Set while changes already recorded in `#known` are being written to the kernel. */
@@ -93,6 +98,11 @@ export class VipClient {
     return this.#follow();
   }
 
+  /** Resolves once the namespace translates the sources of the current callers. */
+  followCallers(): Promise<void> {
+    return this.#turn.run(() => this.#writeChanges(), NEVER);
+  }
+
   /** Returns whether anything was repaired. */
   repair(): Promise<boolean> {
     return this.#turn.run(async () => ((await this.#isRight()) ? false : this.#write()), NEVER);
@@ -105,14 +115,17 @@ export class VipClient {
 
   async #writeChanges(): Promise<void> {
     const changes = this.#changes();
-    if (changes.length === 0) return;
+    const callers = { before: this.#callers, after: this.#wantedCallers() };
+    this.#callers = callers.after;
     this.#isWriting = true;
     try {
-      const messages = vipChangeMessages(changes, this.#options.turn);
+      const messages = [...vipChangeMessages(changes, this.#options.turn), ...callerChangeMessages(VIP_TABLE, callers)];
       // If something to be changed is missing from the kernel, recreate everything.
       if (messages.length > 0 && !(await this.#options.space.send(messages))) await this.#write();
-      if (changes.some((change) => losesTasks(change) || this.#mayFollowFlows(change))) await this.#forget(changes);
       const gone = changes.filter(({ after, before }) => after?.kind === "gone" && before?.kind !== "gone");
+      const losesCaller = gone.some(({ address }) => callers.before.has(address));
+      if (losesCaller || changes.some((change) => losesTasks(change) || this.#mayFollowFlows(change)))
+        await this.#forget(changes);
       if (gone.length > 0) await this.#abortConnections(new Set(gone.map(({ address }) => address)));
     } finally {
       this.#isWriting = false;
@@ -157,7 +170,11 @@ export class VipClient {
   async #write(): Promise<boolean> {
     const { space, turn } = this.#options;
     const isBare = await space.isBare();
-    const isTaken = await space.send(vipMessages(this.#frame, { leads: this.#targets(), turn, isBare }));
+    this.#callers = this.#wantedCallers();
+    const isTaken = await space.send([
+      ...vipMessages(this.#frame, { leads: this.#targets(), turn, isBare }),
+      ...callerChangeMessages(VIP_TABLE, { before: new Map(), after: this.#callers }),
+    ]);
     // Tasks may have changed while the rules were missing or no daemon ran.
     if (isTaken && this.#known.size > 0) await this.#forget([]);
     return isTaken;
@@ -172,7 +189,14 @@ export class VipClient {
       const known = new Set((await space.keys(set)).map((key) => key.toString("hex")));
       if (!isSame(known, keys)) return space.hasEnded;
     }
-    return true;
+    const maps = await Promise.all(Object.values(CALLER_MAPS).map((set) => space.addressMap({ ...VIP_TABLE, set })));
+    const found = new Map(maps.flatMap((map) => [...map]));
+    return callerChangeMessages(VIP_TABLE, { before: found, after: this.#callers }).length === 0 || space.hasEnded;
+  }
+
+  #wantedCallers(): Callers {
+    const { callerGroups, meaningOf } = this.#options;
+    return wantedCallers({ groups: callerGroups(), known: this.#known, meaningOf }, this.#callers);
   }
 
   #targets(): VipTargets {

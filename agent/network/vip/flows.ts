@@ -7,7 +7,8 @@ import type { AddressTarget } from "../direct/address-directory.ts";
 
 /**
  * The UDP flows to delete, so that their next packet is translated again: those to a service that reach none of its serving
- * tasks, and those to `removed`, the addresses of services that no longer exist.
+ * tasks, and those to `removed`, the addresses of services that no longer exist. A flow from a removed task would
+ * capture packets to the virtual IP that it appeared to come from.
  */
 export function staleFlows(
   connections: readonly conntrack.Connection[],
@@ -16,6 +17,7 @@ export function staleFlows(
 ): readonly conntrack.Connection[] {
   return connections.filter(({ original, reply }) => {
     if (original.protocol !== PROTOCOL_NUMBER.udp) return false;
+    if (reply.destination !== original.source && meanings.get(original.source)?.kind === "gone") return true;
     const meaning = meanings.get(original.destination);
     return meaning?.kind === "service" ? !meaning.backends.includes(reply.source) : removed.has(original.destination);
   });

@@ -11,6 +11,7 @@ import {
   rtnetlink,
 } from "../../../native/index.ts";
 import { hasErrno } from "../../../proto/base/errors.ts";
+import { ipText } from "../../../proto/base/ip.ts";
 import { hasProcessExited } from "../component.ts";
 
 type Messages = NetworkJob["messages"];
@@ -59,6 +60,12 @@ export class VipNamespace {
   async keys({ set, ...table }: Parameters<typeof nftablesSets.addSet>[0]): Promise<readonly Buffer[]> {
     const elements = await this.#list(nftablesSets.dumpElements({ ...table, set }));
     return nftablesSets.verdictsOf(elements).map(({ key }) => Buffer.from(key));
+  }
+
+  /** Returns the elements of a map from addresses to addresses. */
+  async addressMap(map: nftablesSets.SetName): Promise<ReadonlyMap<string, string>> {
+    const elements = nftablesSets.elementsOf(await this.#list(nftablesSets.dumpElements(map)));
+    return new Map(elements.map(({ data, key }) => [ipText(key), ipText(data)]));
   }
 
   async connections(protocol: number): Promise<readonly conntrack.Connection[]> {

@@ -1,7 +1,7 @@
 // Builds the nftables rules in a container's namespace that load-balance a service's virtual IP across its tasks, with
 // one round-robin chain per address. Traffic to a removed task, or to a service without tasks, is rejected. Pure.
 
-import { nftables, nftablesSets, statements } from "../../../native/index.ts";
+import { expressions, nftables, nftablesSets, statements } from "../../../native/index.ts";
 import { familyOf, ipBytes } from "../../../proto/base/ip.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
@@ -12,6 +12,7 @@ import {
   type Message,
   PRIORITY,
   R,
+  SOURCE,
   type TableRule,
   asMessage,
   dropTable,
@@ -20,8 +21,11 @@ import {
   nat,
   ofFamily,
   ofProtocol,
+  outside,
   ruleText,
+  within,
 } from "../rule-helpers.ts";
+import { callerFrameMessages, callerRules } from "./callers.ts";
 import { type QueueKind, queueRules } from "./queue-rules.ts";
 
 type SetName = nftablesSets.SetName;
@@ -61,11 +65,13 @@ export interface VipFrame {
   readonly subnets: readonly string[];
   /** How the kernel queues packets to unknown addresses. Undefined if it cannot. */
   readonly queue: QueueKind | undefined;
+  /** As in NetworkSandbox. */
+  readonly isForwarder?: boolean;
 }
 
 /** Returns the rules that do not depend on services. */
-function frameRules({ queue, subnets }: VipFrame): readonly TableRule[] {
-  const rules = FAMILIES.flatMap((family) => {
+function frameRules({ isForwarder = false, queue, subnets }: VipFrame): readonly TableRule[] {
+  const outgoing = FAMILIES.flatMap((family) => {
     const to = [...ofFamily(family), loadAddress(family, DESTINATION)];
     const isGone = [...to, statements.inSet({ name: GONE[family].set, from: R.A })];
     return [
@@ -86,9 +92,34 @@ function frameRules({ queue, subnets }: VipFrame): readonly TableRule[] {
       },
     ];
   });
+  const rules = [...outgoing, ...callerRules(), ...(isForwarder ? forwardingRules(subnets) : [])];
   if (queue === undefined) return rules;
   const sets = { gone: setsOf(GONE), near: setsOf(NEAR) };
   return [...rules, ...queueRules({ queue, subnets, ...sets })];
+}
+
+/**
+ * Lets a VPN's clients reach the services. Under Compose, its rule that masquerades on eth0 also covers its network,
+ * which is another interface here. Traffic between two of its networks keeps its source.
+ */
+function forwardingRules(subnets: readonly string[]): readonly TableRule[] {
+  return FAMILIES.flatMap((family) => {
+    const own = subnets.filter((subnet) => familyOf(subnet) === family);
+    const fromOutside = own.flatMap((subnet) => outside(subnet, SOURCE));
+    const toService = statements.verdictOfMap({ name: VIP_MAPS[family].set, from: R.A });
+    return [
+      {
+        chain: "forwarded",
+        comment: `to a service, ${family}`,
+        expressions: [...ofFamily(family), loadAddress(family, DESTINATION), toService],
+      },
+      ...own.map((subnet) => ({
+        chain: "masquerading",
+        comment: `into ${subnet}`,
+        expressions: [...ofFamily(family), ...within(subnet, DESTINATION), ...fromOutside, expressions.masquerade()],
+      })),
+    ];
+  });
 }
 
 function setsOf(names: Readonly<Record<Family, SetName>>): Readonly<Record<Family, string>> {
@@ -119,6 +150,22 @@ export function vipMessages(
     nftables.addBaseChain(chain("lead"), { type: "nat", hook: HOOK.OUTPUT, priority: PRIORITY.DSTNAT }),
     nftables.addBaseChain(chain("refuse"), { type: "filter", hook: HOOK.OUTPUT, priority: PRIORITY.FILTER }),
     nftables.addBaseChain(chain("hear"), { type: "filter", hook: HOOK.INPUT, priority: PRIORITY.FILTER }),
+    // The container's own rules come first.
+    ...(frame.isForwarder === true
+      ? [
+          nftables.addBaseChain(chain("forwarded"), {
+            type: "nat",
+            hook: HOOK.PREROUTING,
+            priority: PRIORITY.DSTNAT + 1,
+          }),
+          nftables.addBaseChain(chain("masquerading"), {
+            type: "nat",
+            hook: HOOK.POSTROUTING,
+            priority: PRIORITY.SRCNAT + 1,
+          }),
+        ]
+      : []),
+    ...callerFrameMessages(VIP_TABLE),
     ...frameRules(frame).map(asMessage(VIP_TABLE)),
     ...vipChangeMessages(
       [...leads].map(([address, after]) => ({ address, before: undefined, after })),

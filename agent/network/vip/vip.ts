@@ -4,9 +4,9 @@
 
 import { type NetworkWorker, PacketListener, type QueuedPacket, nftables, statements } from "../../../native/index.ts";
 import { hasErrno, unavailable } from "../../../proto/base/errors.ts";
-import { covers, parseAddress, parseCidr } from "../../../proto/base/ip.ts";
+import { covers, parseAddress, parseCidr, stripPrefixLength } from "../../../proto/base/ip.ts";
 import { isDirectEntry } from "../direct/plan.ts";
-import { AddressDirectory, type AddressTarget } from "../direct/address-directory.ts";
+import { AddressDirectory, type AddressTarget, type CallerGroup } from "../direct/address-directory.ts";
 import { RoundRobinBatches } from "../round-robin-batches.ts";
 import { isMacvlan } from "../device/macvlan.ts";
 import { isOverlay } from "../overlay/plan.ts";
@@ -123,6 +123,7 @@ export class VirtualAddresses implements NetworkComponent {
       space,
       turn: turnOf(wiring.containerId),
       meaningOf: (address) => this.#meaningFor(wiring.attachments, address),
+      callerGroups: () => this.#callersFor(wiring.attachments),
       onKnown: (address, knows) => this.#note(container, { address, knows }),
     });
     const container: AttachedContainer = { wiring, space, client, stopListening: undefined };
@@ -143,18 +144,20 @@ export class VirtualAddresses implements NetworkComponent {
 
   /** Installs the rules with the best queue mechanism that the kernel supports, which is detected once. */
   async #begin(container: AttachedContainer, before: readonly string[]): Promise<void> {
-    const { attachments, taskId } = container.wiring;
+    const { attachments, isForwarder = false, taskId } = container.wiring;
     const subnets = attachments.flatMap(({ network }) => network.subnets);
+    const all = (): readonly string[] => attachments.flatMap(({ network }) => this.#directory.addressesOn(network.id));
+    // Forwarded packets are not queued, so their rules cannot be added on demand.
+    const used = isForwarder ? [...before, ...all()] : before;
     if (this.#queues.length > 0 && !(await this.#listen(container))) this.#queues = [];
     while (this.#queues.length > 0) {
       const [queue] = this.#queues;
-      const isTaken = await container.client.begin({ subnets, queue }, before);
+      const isTaken = await container.client.begin({ subnets, queue, isForwarder }, used);
       if (container.space.hasEnded) return;
       this.#queues = isTaken ? this.#queues.slice(0, 1) : this.#queues.slice(1);
       if (isTaken) return;
     }
-    const all = attachments.flatMap(({ network }) => this.#directory.addressesOn(network.id));
-    if (await container.client.begin({ subnets, queue: undefined }, [...before, ...all])) return;
+    if (await container.client.begin({ subnets, queue: undefined, isForwarder }, [...before, ...all()])) return;
     throw unavailable(`the kernel rejected the virtual IP rules of task ${taskId}`);
   }
 
@@ -187,16 +190,34 @@ export class VirtualAddresses implements NetworkComponent {
 
   async #follow(table: NetworkTable, changes: TableChanges): Promise<void> {
     const changed = new Map<AttachedContainer, Set<string>>();
-    for (const [networkId, addresses] of this.#directory.follow(table, changes)) {
-      const everybody = this.#queues.length > 0 ? [] : [...this.#containers.values()];
+    const changedAddresses = this.#directory.follow(table, changes);
+    for (const [networkId, addresses] of changedAddresses) {
+      const everybody = [...this.#containers.values()].filter(
+        ({ wiring }) => this.#queues.length === 0 || wiring.isForwarder === true,
+      );
       for (const address of addresses)
         for (const container of new Set([...(this.#knowing.get(address) ?? []), ...everybody])) {
           if (container.wiring.attachments.every(({ network }) => network.id !== networkId)) continue;
           changed.getOrInsert(container, new Set()).add(address);
         }
     }
-    const done = await Promise.allSettled([...changed].map(([{ client }, addresses]) => client.change(addresses)));
+    // A source is translated by a connection's first packet, so callers cannot be added on demand.
+    const receivers = [...this.#containers.values()].filter(({ wiring }) =>
+      wiring.attachments.some(({ network }) => changedAddresses.has(network.id)),
+    );
+    const done = await Promise.allSettled([
+      ...[...changed].map(([{ client }, addresses]) => client.change(addresses)),
+      ...receivers.map(({ client }) => client.followCallers()),
+    ]);
     for (const each of done) if (each.status === "rejected") throw each.reason;
+  }
+
+  /** The replicas of one service know each other by their own addresses. */
+  #callersFor(attachments: readonly AttachedNetwork[]): readonly CallerGroup[] {
+    return attachments.flatMap(({ addresses, network }) => {
+      const own = addresses.map(stripPrefixLength);
+      return this.#directory.callersOn(network.id).filter(({ tasks }) => !own.some((each) => tasks.includes(each)));
+    });
   }
 
   /** A macvlan network has hosts other than tasks, so an unknown address there is treated as a live host. */

@@ -61,6 +61,7 @@ interface LabNode {
 export class OverlayLab {
   /** Whether the table has the service "web". */
   hasService = true;
+  discovery: ServiceEntry["discovery"];
   readonly #nodes: LabNode[] = [];
   readonly #tasks: Map<string, OverlayTask> = new Map();
   #endpoints: EndpointEntry[] = [];
@@ -111,6 +112,7 @@ export class OverlayLab {
       id: "web",
       name: "web",
       virtualAddresses: this.#networks.flatMap((network) => placed(network, VIRTUAL_NUMBER)),
+      discovery: this.discovery,
     };
     return { networks: this.#networks, nodes, services: this.hasService ? [web] : [], endpoints: this.#endpoints };
   }
@@ -205,6 +207,7 @@ export class OverlayLab {
 
   async clear(): Promise<void> {
     this.hasService = true;
+    this.discovery = undefined;
     for (const task of [...this.#tasks.values()]) await this.endTask(task);
     await this.apply();
   }

@@ -1,12 +1,14 @@
 // Converts stored objects to network table entries, which hold only what agents need. Pure.
 
 import { unlessInvalid } from "../../../../proto/base/errors.ts";
+import { familyOf, ipBytes, ipText } from "../../../../proto/base/ip.ts";
 import type {
   EndpointDiscovery,
   EndpointEntry,
   NetworkAlias,
   NetworkEntry,
   NodeEntry,
+  ServiceDiscovery,
   ServiceEntry,
 } from "../../../../proto/gen/networks.ts";
 import { type Network, NodeStatus_State } from "../../../../proto/gen/objects.ts";
@@ -21,6 +23,7 @@ import type {
   NormalizedService,
   NormalizedTask,
 } from "../../../../proto/model/objects.ts";
+import { peakReplicas } from "../../../../proto/model/service/autoscale.ts";
 import { hostnameOf } from "../../../../proto/model/task/template-context.ts";
 import { isIngressPort } from "../../../../proto/model/network/port.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
@@ -130,7 +133,28 @@ export function serviceEntry(service: NormalizedService, tasks: readonly Normali
     ports: (endpoint?.ports ?? []).filter(isIngressPort),
     aliases: [...new Map(aliases.map((alias) => [`${alias.networkId}/${alias.name}`, alias])).values()],
     leavingNetworkIds: [...new Set(earlier.map(({ target }) => target))].filter((id) => !current.has(id)),
+    ...(spec.task.discovery && { discovery: serviceDiscoveryOf(service, earlier) }),
   };
+}
+
+/** An address counts as fixed once no task of an earlier version can have another. */
+function serviceDiscoveryOf(
+  { spec }: NormalizedService,
+  earlier: readonly NetworkAttachmentConfig[],
+): ServiceDiscovery {
+  const single = (peakReplicas(spec) ?? Infinity) <= 1;
+  const fixedAddresses = (single ? clusterAttachments(spec.task) : []).flatMap(({ addresses, target }) =>
+    firstSlotAddresses(addresses)
+      .filter((address) =>
+        earlier.every((each) => each.target !== target || firstSlotAddresses(each.addresses).includes(address)),
+      )
+      .map((address) => ({ networkId: target, address: ipText(ipBytes(address)) })),
+  );
+  return { single, fixedAddresses };
+}
+
+function firstSlotAddresses(addresses: readonly string[]): readonly string[] {
+  return [...Map.groupBy(addresses, familyOf).values()].flatMap((family) => family.slice(0, 1));
 }
 
 /** Returns the networks of each earlier service version that still has an endpoint, oldest first. */

@@ -47,8 +47,8 @@ const fixed = (last: number, ...after: string[]) => ({
 });
 const subnet = (more = {}) => ({ default: { ipam: { config: [{ subnet: "10.213.7.0/24", ...more }] } } });
 
-/** The addresses at which a task's connections to the name arrive. */
-function reached({ fake: { view } }: StackCluster, from: NormalizedTask, name: string): readonly string[] | undefined {
+/** What the name resolves to for a task, and what its node knows about the addresses of its first network. */
+function lookUp({ fake: { view } }: StackCluster, from: NormalizedTask, name: string) {
   const state = { node: view.nodes.get("n1"), isHostGone: false, withdrawn: false, announced: false };
   const table = {
     nodes: new Map(),
@@ -61,13 +61,42 @@ function reached({ fake: { view } }: StackCluster, from: NormalizedTask, name: s
   const [names, directory] = [new NameIndex(from.nodeId), new AddressDirectory(from.nodeId)];
   for (const each of [names, directory]) each.follow(table, NO_CHANGES);
   const networks = from.networks.flatMap(({ networkId }) => table.networks.get(networkId) ?? []);
-  return names
-    .find(names.linkTarget(name, { taskId: from.id }), networks, addressesOf(from))
-    ?.addresses.flatMap((address) => {
-      const target = directory.meaningOf(networks[0]?.id ?? "", address);
-      return target?.kind === "service" ? target.backends : address;
-    });
+  const record = names.find(names.linkTarget(name, { taskId: from.id }), networks, addressesOf(from));
+  return { addresses: record?.addresses, directory, networkId: networks[0]?.id ?? "" };
 }
+
+/** The addresses at which a task's connections to the name arrive. */
+function reached(cluster: StackCluster, from: NormalizedTask, name: string): readonly string[] | undefined {
+  const { addresses, directory, networkId } = lookUp(cluster, from, name);
+  return addresses?.flatMap((address) => {
+    const target = directory.meaningOf(networkId, address);
+    return target?.kind === "service" ? target.backends : address;
+  });
+}
+
+test("only under up, names resolve to the addresses that connections come from", async () => {
+  for (const isUp of [false, true]) {
+    const cluster = new StackCluster();
+    const services = { one: { hostname: "box" }, two: { deploy: { replicas: 2 } }, dns: fixed(53), agent: {} };
+    await deploy(cluster, file(services, { isUp, networks: subnet() }));
+    const agent = taskOf(cluster, "agent");
+    const { directory, networkId } = lookUp(cluster, agent, "");
+    const groups = directory.callersOn(networkId);
+    const sourcesOf = (key: string): ReadonlySet<string> => {
+      const own = tasksOf(cluster, key).flatMap(addressesOf);
+      return new Set(own.map((address) => groups.find(({ tasks }) => tasks.includes(address))?.virtual ?? address));
+    };
+    const resolved = (name: string): ReadonlySet<string> => new Set(lookUp(cluster, agent, name).addresses);
+    for (const key of ["one", "two", "dns"]) assert.equal(resolved(key).isSupersetOf(sourcesOf(key)), isUp, key);
+    assert.deepEqual(resolved("box"), sourcesOf("one"));
+    assert.deepEqual(sourcesOf("dns"), new Set(["10.213.7.53"]));
+    assert.deepEqual(groups.map(({ isSingle }) => isSingle).sort(), isUp ? [false, true, true] : []);
+    const one = taskOf(cluster, "one");
+    assert.deepEqual(lookUp(cluster, one, "box").addresses, addressesOf(one));
+    if (isUp)
+      assert.equal(resolved("shop-two-2").intersection(new Set(tasksOf(cluster, "two").flatMap(addressesOf))).size, 1);
+  }
+});
 
 test("automatic addresses avoid those of services that the deployment creates later", async () => {
   const cluster = new StackCluster();
