@@ -118,10 +118,35 @@ int process_read(struct process *process, const struct plan *plan, struct error 
     return 0;
 }
 
+/* Writes a limit as users do, for whom -1 means unlimited. */
+static long long limit_value(rlim_t value) { return value == RLIM_INFINITY ? -1 : (long long)value; }
+
+/* `status` is the errno of setrlimit. */
+static int rlimit_error(int resource, const struct rlimit *limit, int status, struct error *err) {
+    static const char *const names[] = {
+        [RLIMIT_CPU] = "cpu",           [RLIMIT_FSIZE] = "fsize",   [RLIMIT_DATA] = "data",
+        [RLIMIT_STACK] = "stack",       [RLIMIT_CORE] = "core",     [RLIMIT_RSS] = "rss",
+        [RLIMIT_NPROC] = "nproc",       [RLIMIT_NOFILE] = "nofile", [RLIMIT_MEMLOCK] = "memlock",
+        [RLIMIT_AS] = "as",             [RLIMIT_LOCKS] = "locks",   [RLIMIT_SIGPENDING] = "sigpending",
+        [RLIMIT_MSGQUEUE] = "msgqueue", [RLIMIT_NICE] = "nice",     [RLIMIT_RTPRIO] = "rtprio",
+        [RLIMIT_RTTIME] = "rttime",
+    };
+    const char *name = (size_t)resource < sizeof names / sizeof *names ? names[resource] : "unknown";
+    char fix[200] = "";
+    struct rlimit own;
+    if (status == EPERM && getrlimit(resource, &own) == 0)
+        snprintf(fix, sizeof fix, "; lower it to %lld, or raise %sthe daemon's hard limit on this node",
+                 limit_value(own.rlim_max), resource == RLIMIT_NOFILE ? "the sysctl fs.nr_open and " : "");
+    error_make(err, 0, "cannot set ulimit %s=%lld:%lld: %s%s", name, limit_value(limit->rlim_cur),
+               limit_value(limit->rlim_max), error_describe(status), fix);
+    err->status = status;
+    return -1;
+}
+
 int process_limit(const struct process *process, struct error *err) {
     for (size_t i = 0; i < process->rlimits_count; i++)
         if (setrlimit(process->rlimits[i].resource, &process->rlimits[i].limit) < 0)
-            return error_make(err, errno, "resource limit %d", process->rlimits[i].resource);
+            return rlimit_error(process->rlimits[i].resource, &process->rlimits[i].limit, errno, err);
     umask(process->umask);
     return write_file("/proc/self/oom_score_adj", process->oom_score, err);
 }

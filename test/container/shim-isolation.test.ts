@@ -138,6 +138,14 @@ test("limits, umask, working directory, groups and sysctls match the spec", asyn
   assert.equal(stdout, "200\n0027\n/made/here\n0 7 8\n1\n250\n755:0\n");
 });
 
+test("a ulimit that cannot be set is reported with its name, its value and the fix", async () => {
+  const process = { rlimits: [{ type: "RLIMIT_NOFILE", soft: 1024, hard: -1 }] };
+  await assert.rejects(
+    harness.run({ args: sh("true"), process }),
+    /cannot set ulimit nofile=1024:-1: operation not permitted; lower it to \d+, or raise the sysctl fs\.nr_open/,
+  );
+});
+
 test("a container has the default devices and the requested ones", async () => {
   const { stdout } = await harness.run({
     args: sh("ls /dev | tr '\\n' ' '; echo; stat -c %t:%T:%a /dev/null /dev/net/mine; echo x > /dev/full || echo full"),
