@@ -33,6 +33,7 @@ import { step } from "./exec/step.ts";
 import { isKeptCopy } from "../proto/model/volume/bound-file.ts";
 import { isKeepableCopy } from "../proto/model/volume/kept-copies.ts";
 import { isKeptVolume } from "../proto/model/volume/anonymous.ts";
+import { mayBeMigrating, migrationAdvice } from "../proto/model/task/slow-start.ts";
 
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 8_000;
@@ -280,9 +281,13 @@ export class TaskManager {
 
   #reportPorts(closedPorts: ClosedPorts | undefined): void {
     const closed = closedPorts === undefined ? "" : closedPortsText(closedPorts);
-    const error = withPidsLimit(closed, this.#controller?.reachedPidsLimit?.());
-    const status = withTaskError(this.#task.status, error, because(closed === "" ? "other" : "closed-ports"));
-    this.#advance({ ...status, ...this.#controller?.status(), closedPorts });
+    const current = { ...this.#task.status, ...this.#controller?.status(), closedPorts };
+    const isWaiting = closed !== "" && mayBeMigrating({ ...this.#task, status: current });
+    const error = withPidsLimit(
+      isWaiting ? `${closed}; ${migrationAdvice(this.#task)}` : closed,
+      this.#controller?.reachedPidsLimit?.(),
+    );
+    this.#advance(withTaskError(current, error, because(closed === "" ? "other" : "closed-ports")));
   }
 
   #mayRetry(): boolean {

@@ -93,6 +93,7 @@ export const task: Mask<Objects.Task> = maskOf<Objects.Task>()(
     }),
     defaultLog: logConfig,
     blocksMetadata: (blocks) => blocks,
+    hasExclusiveData: (has) => has,
     routeTargets: maskOf<Objects.RouteTargets>()([], { targets: routeTargets }),
   },
 );

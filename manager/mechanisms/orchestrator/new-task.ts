@@ -20,6 +20,7 @@ import { type Slot, isTerminatedOrLost, isTerminated, slotOf } from "./slots.ts"
 import { isOnlyRecord } from "../volumes/host-paths/last-task.ts";
 import { isInterrupted } from "./update/failure.ts";
 import { isMigrated } from "../../../proto/model/migrated.ts";
+import { exclusiveMounts } from "../../../proto/model/volume/storage.ts";
 
 /** The spec defaults to the service's latest. */
 export interface NewTaskOptions {
@@ -55,6 +56,7 @@ export function newTask(
   const { id, slot, nodeId = "", now, delayMs, replaces = "", cause = "", like } = options;
   const others = tx.tasks.bySlot({ serviceId: service.id, slot, nodeId });
   const waits = delayMs > 0 || others.some((task) => task.id !== replaces && !isTerminatedOrLost(tx, task));
+  const spec = like?.spec ?? latestSpec(service);
   const task = Task.create({
     id,
     specVersion: like?.specVersion ?? service.specVersion,
@@ -65,6 +67,7 @@ export function newTask(
     serviceLabels: service.spec.labels,
     defaultLog: tx.clusters.all()[0]?.spec.defaultLog ?? {},
     blocksMetadata: blocksMetadata(tx, service) || undefined,
+    hasExclusiveData: exclusiveMounts(service.spec, spec.container.mounts).length > 0 || undefined,
     routeTargets: like === undefined ? routeTargetsOf(service.spec) : like.routeTargets,
     status: TaskStatus.create({ state: TaskState.NEW, atMs: now, message: "created" }),
     desiredState: waits ? TaskState.READY : TaskState.RUNNING,
@@ -75,7 +78,6 @@ export function newTask(
     cause,
     jobIteration: options.jobIteration ?? service.jobStatus?.iteration ?? 0,
   });
-  const spec = like?.spec ?? latestSpec(service);
   // Normalizing copies the specification, but tasks must share it to save memory.
   const normalized = { ...normalizeTask({ ...task, spec }), spec, ports: like?.ports ?? [] };
   return waits || !mustWait(tx, service, normalized) ? normalized : { ...normalized, desiredState: TaskState.READY };

@@ -14,6 +14,8 @@ import { type Described, type Ended, type OperationSource, type Outcome, subject
 import { liveServices } from "../../persistence/store/lookups.ts";
 import { revisionsOf } from "../../persistence/store/revisions.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
+import { mayBeMigrating, migrationAdvice } from "../../../proto/model/task/slow-start.ts";
+import { taskName } from "../../../proto/model/task/name.ts";
 
 export const updates: OperationSource = {
   kind: "update",
@@ -21,7 +23,12 @@ export const updates: OperationSource = {
     liveServices(view).flatMap((service) => {
       const { updateStatus: status } = service;
       if (status === undefined || !isUpdateOpen(status)) return [];
-      const waiting = `${isPaused(status) ? "a decision" : "its tasks"} (${noteOf(status.message, status.why).shown})`;
+      const slow =
+        isPaused(status) || isRollback(status) ? undefined : view.tasks.byService(service.id).find(mayBeMigrating);
+      const waiting =
+        slow === undefined
+          ? `${isPaused(status) ? "a decision" : "its tasks"} (${noteOf(status.message, status.why).shown})`
+          : `task ${taskName(slow)} (${migrationAdvice(slow)})`;
       const described = isRequestedRollback(status) ? describedRollback(view, service) : describedUpdate(view, service);
       return { ...described, waiting, isPassive: isPaused(status) };
     }),

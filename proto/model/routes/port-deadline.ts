@@ -7,6 +7,7 @@ import { workingSpecOf } from "../service/working-spec.ts";
 import { wantsToRun } from "../task/state.ts";
 import { awaitsPorts } from "./closed-ports.ts";
 import { taskRoutesOf } from "./routes.ts";
+import { mayBeMigrating } from "../task/slow-start.ts";
 
 export const WRONG_PORT_MS = 60_000;
 
@@ -39,7 +40,7 @@ export class PortDeadline {
   #isWrong(task: NormalizedTask): boolean {
     const { spec, updateStatus } = this.#service;
     const { listeners = [], ports = [] } = task.status.closedPorts ?? {};
-    if (listeners.length === 0 || !reportsClosedPorts(task)) return false;
+    if (listeners.length === 0 || !reportsClosedPorts(task) || mayBeMigrating(task)) return false;
     if (spec.update.progressDeadlineMs !== undefined || isRollback(updateStatus)) return false;
     const known = (this.#knownPorts ??= this.#findKnownPorts());
     return ports.some((port) => !known.has(port));

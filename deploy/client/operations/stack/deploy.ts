@@ -100,7 +100,7 @@ export async function deployStack(
   const ignoresUnavailable = ignore.includes(IGNORE_UNAVAILABLE);
   return followDeployment(
     client,
-    { name, requestId, detach, published, routed, unchecked, ignoresUnavailable, shown: response.warnings },
+    { name, requestId, detach, published, routed, unchecked, ignoresUnavailable, timeoutMs, shown: response.warnings },
     onProgress,
   );
 }

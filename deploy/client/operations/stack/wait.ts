@@ -16,6 +16,7 @@ import { portConflictWarnings, untilPublished } from "../service/port-conflicts.
 import { reportOutput } from "../task/last-output.ts";
 import type { FilesStored } from "../up/types.ts";
 import type { ExpiryEvent } from "./expiry.ts";
+import { printDuration } from "../../../../proto/base/units.ts";
 
 const NAMES_MAX = 5;
 
@@ -55,6 +56,8 @@ interface Followed extends StackTarget {
   readonly shown?: readonly WarningText[];
   /** The user deploys although services cannot be reached. The managers still check new ports and routes. */
   readonly ignoresUnavailable?: boolean;
+  /** The deploy's --timeout, or 0. */
+  readonly timeoutMs?: number;
 }
 
 /** Waits for the latest deploy or removal. Throws with the reason "deployment-failed". */
@@ -120,9 +123,18 @@ export function deploymentError(
   return new SwarmError("FailedPrecondition", message, { reason: because("deployment-failed", { stack }) });
 }
 
+/** The managers end a deploy at its timeout, unless that would interrupt a task that may be migrating. */
+function timeoutError({ reason, stack }: Deployment, timeoutMs: number): SwarmError {
+  const title = reason === "" ? "is not deployed" : `has failed (${reason}), and is not rolled back`;
+  return preconditionError(
+    `stack ${stack} ${title} after ${printDuration(timeoutMs)}: a task is still starting, and is left running because it may be migrating its data. ` +
+      `Keep waiting with "tsswarm stack wait ${stack}", or interrupt it and roll back with "tsswarm stack cancel ${stack}".`,
+  );
+}
+
 export async function watchSteps(
   client: OperationClient,
-  { name, requestId, detach = false }: Followed,
+  { name, requestId, detach = false, timeoutMs = 0 }: Followed,
   onProgress: OnProgress<StackEvent>,
 ): Promise<StackResult> {
   const control = await client.control();
@@ -144,6 +156,7 @@ export async function watchSteps(
       if (deployment.state === DeploymentState.ROLLING_BACK && last?.state !== deployment.state)
         onProgress({ kind: "rolling-back", deployment });
       last = deployment;
+      if (timeoutMs > 0 && deployment.hasDefaultTimeout === true) throw timeoutError(deployment, timeoutMs);
       return undefined;
     });
   } catch (error) {

@@ -14,6 +14,7 @@ import { resolveReferences } from "../../services/references.ts";
 import type { Draft } from "./draft.ts";
 import { runsOnce } from "../order.ts";
 import type { ServiceChange } from "./service-change.ts";
+import { mayBeMigrating } from "../../../../proto/model/task/slow-start.ts";
 
 /** A process that exits with 0 after this long is taken for a server that was stopped, not for a setup script. */
 const SERVER_MIN_MS = 60_000;
@@ -72,7 +73,7 @@ function isDead({ real }: Draft, service: NormalizedService, countsSetup: boolea
     .values()
     .some((slot) => {
       const wanted = slot.find(({ desiredState }) => wantsToRun(desiredState));
-      if (wanted !== undefined) return !isServed && wanted.quickFailures >= CRASH_LOOP_MIN;
+      if (wanted !== undefined) return !isServed && wanted.quickFailures >= CRASH_LOOP_MIN && !mayBeMigrating(wanted);
       const last = slot.reduce((a, b) => (a.generation > b.generation ? a : b));
       if (!isCurrentVersion(last, service)) return false;
       const { state } = last.status;

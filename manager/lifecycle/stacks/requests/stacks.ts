@@ -18,7 +18,7 @@ import { withScaledCount } from "../../../../proto/model/service/autoscale.ts";
 import { replicasOf } from "../../../../proto/model/service/mode.ts";
 import { Action, DeploymentState, hasEnded, isRemoval } from "../../../../proto/model/service/stack.ts";
 import { updatePlanOf } from "../../../../proto/model/service/update-plan.ts";
-import { coded } from "../../../../proto/model/note.ts";
+import { coded, compose, noteOf } from "../../../../proto/model/note.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
 import { batchesOf } from "../../../../proto/rpc/pages.ts";
 import { receiveStack } from "../../../../proto/rpc/stack-messages.ts";
@@ -61,6 +61,7 @@ import type { NodeReports } from "../unreachable.ts";
 import { checkAvailable } from "../available.ts";
 import { type Operations, checkStart } from "../../../operations/blockers.ts";
 import { subject } from "../../../operations/source.ts";
+import { slowStartsOf } from "../rollout/slow-starts.ts";
 
 export interface StackDeps extends ServiceDeps, NodeQueryDeps {
   readonly operations: Operations;
@@ -235,7 +236,11 @@ export async function cancelDeployment(
     const reason = coded(because("cancelled"), `cancelled by ${authorOf(tx, context, deps.leaderId)}`);
     if (deployment?.state === DeploymentState.DEPLOYING)
       tx.deployments.update(failedDeployment({ ...deployment, noRollback: false }, reason, tx.atMs));
-    else if (deployment?.state === DeploymentState.ROLLING_BACK)
+    else if (deployment !== undefined && slowStartsOf(tx, deployment).length > 0) {
+      // The rollback is only waiting for this decision, so it gets its full time.
+      const both = compose(reason, " after it failed: ", noteOf(deployment.reason, deployment.why));
+      tx.deployments.update(failedDeployment(deployment, both, tx.atMs));
+    } else if (deployment?.state === DeploymentState.ROLLING_BACK)
       tx.deployments.update({ ...deployment, deadlineAtMs: 0 });
     else throw preconditionError(`stack ${request.stack} has no deploy that can be cancelled`);
   });

@@ -16,6 +16,7 @@ import { TransactionFull, type Turn, beginTurn, write } from "./turn.ts";
 import type { NodeReports } from "../unreachable.ts";
 import { settleProject } from "../project/record.ts";
 import { settleVersions } from "../versions.ts";
+import { postponeDeadline } from "./slow-starts.ts";
 
 /** Poll interval without task or service events, to notice timeouts and down nodes. */
 const POLL_MS = 250;
@@ -92,6 +93,7 @@ function advance(turn: Turn, reach: ReachCheck): UnixMs | null {
   if (deployment.state !== DeploymentState.DEPLOYING) reach.forget(deployment.id);
   if (hasEnded(deployment)) return clearUp(turn);
   if (deployment.state === DeploymentState.STORING) return turn.isOverdue ? forget(turn) : deployment.deadlineAtMs;
+  if (postponeDeadline(turn)) return now + POLL_MS;
   if (deployment.state === DeploymentState.DEPLOYING) advanceRollout(turn, reach);
   else if (deployment.state === DeploymentState.REMOVING) advanceRemoval(turn);
   else advanceRollback(turn);

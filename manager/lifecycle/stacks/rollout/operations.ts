@@ -17,6 +17,7 @@ import {
   subject,
 } from "../../../operations/source.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
+import { slowStartText, slowStartsOf } from "./slow-starts.ts";
 
 const STEPS_NAMED_MAX = 3;
 
@@ -45,10 +46,12 @@ function running(view: ReadTx, deployment: NormalizedDeployment): Running {
     .byDeployment(id)
     .filter((step) => step.state === DeploymentStep_State.STARTED || step.state === DeploymentStep_State.UNDOING);
   const names = steps.length === 0 ? "" : shortList(steps.map(stepTitle), STEPS_NAMED_MAX);
+  const usual = state === DeploymentState.ROLLING_BACK ? `the rollback of ${names || "the stack"}` : names;
+  const [slow] = slowStartsOf(view, deployment);
   const isCancellable = state === DeploymentState.DEPLOYING || state === DeploymentState.ROLLING_BACK;
   return {
     ...described(deployment),
-    waiting: state === DeploymentState.ROLLING_BACK ? `the rollback of ${names || "the stack"}` : names,
+    waiting: slow === undefined ? usual : slowStartText(slow, deployment),
     cancel: isCancellable ? { method: "cancelDeployment", request: { stack, requestId } } : undefined,
     advice: `wait for that with "stack wait ${stack}"${isRemoval ? "" : `, or stop it with "stack cancel ${stack}"`}`,
   };

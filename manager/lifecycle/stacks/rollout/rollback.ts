@@ -37,12 +37,18 @@ import {
   type StepChange,
 } from "./turn.ts";
 import { mayBegin } from "./start-order.ts";
+import { heldPositions, slowStartText, slowStartsOf } from "./slow-starts.ts";
 
 export function advanceRollback(turn: Turn): void {
   keepProtection(turn);
-  for (const step of turn.steps()) undoAtOnce(turn, step);
+  const slow = slowStartsOf(turn.tx, turn.deployment);
+  for (const each of slow)
+    updateStep(turn, each.step, { message: compose(`its rollback waits for ${slowStartText(each, turn.deployment)}`) });
+  const held = heldPositions(turn.steps(), slow);
+  const isHeld = ({ kind, position }: NormalizedStep): boolean => kind === StepKind.SERVICE && held.has(position);
+  for (const step of turn.steps()) if (!isHeld(step)) undoAtOnce(turn, step);
   const services = turn.steps().filter(({ kind }) => kind === StepKind.SERVICE);
-  const created = services.filter(({ action }) => action === Action.CREATE);
+  const created = services.filter((step) => step.action === Action.CREATE && !isHeld(step));
   const haveStopped = (steps: readonly NormalizedStep[]): boolean =>
     turn.isOverdue || steps.every((step) => hasStopped(turn.tx, currentStep(turn, step)));
   const removeCreated = (): void => {
@@ -52,7 +58,7 @@ export function advanceRollback(turn: Turn): void {
     removeCreated();
     if (!haveStopped(created)) return;
   }
-  if (!restoreInOrder(turn, services)) return;
+  if (!restoreInOrder(turn, services, held)) return;
   removeCreated();
   if (!haveStopped(services.filter(({ state }) => state !== StepState.SKIPPED))) return;
   for (const step of turn.steps())
@@ -103,9 +109,10 @@ function orFail(turn: Turn, step: NormalizedStep, action: () => void): void {
 }
 
 /** Returns true when every service is restored or has failed to be. */
-function restoreInOrder(turn: Turn, services: readonly NormalizedStep[]): boolean {
+function restoreInOrder(turn: Turn, services: readonly NormalizedStep[], held: ReadonlySet<number>): boolean {
   const back = new Set<number>();
   for (const step of services) {
+    if (held.has(step.position)) continue;
     if (!mayBegin(turn, step, back, ({ state }) => state >= StepState.UNDOING)) continue;
     if (step.specBefore !== undefined && !isSettled(turn, step)) restore(turn, currentStep(turn, step));
     if (step.specBefore === undefined || isSettled(turn, step)) back.add(step.position);

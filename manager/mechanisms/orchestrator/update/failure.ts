@@ -21,6 +21,7 @@ import { type Note, compose, quoted, coded } from "../../../../proto/model/note.
 import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { Slot } from "../slots.ts";
 import { deadlineStart } from "./progress-deadline.ts";
+import { mayBeMigrating } from "../../../../proto/model/task/slow-start.ts";
 
 export interface Failure {
   readonly slot: Slot;
@@ -111,7 +112,7 @@ function endedReason({ id, status }: NormalizedTask): Note {
 }
 
 function isStuck(task: NormalizedTask): boolean {
-  return wantsToRun(task.desiredState) && task.status.state < TaskState.RUNNING;
+  return wantsToRun(task.desiredState) && task.status.state < TaskState.RUNNING && !mayBeMigrating(task);
 }
 
 /** Returns when the task was created or, during a pull, when it last made progress. */

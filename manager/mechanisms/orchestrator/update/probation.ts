@@ -15,6 +15,7 @@ import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { type Slot, isFilled, slotsOf } from "../slots.ts";
 import { blockedSlots } from "./blocked-slots.ts";
 import { isCreatedByUpdate, waitingSince } from "./failure.ts";
+import { mayBeMigrating } from "../../../../proto/model/task/slow-start.ts";
 
 export interface Probation {
   /** How many more serving tasks may get a successor. */
@@ -51,7 +52,9 @@ export function probationOf(
   const givenUp = new Set([...status.failedSlots, ...status.forgivenSlots]);
   const awaited = fresh.filter(({ current }) => {
     if (givenUp.has(slotLabel(current))) return isServing(current) && isCreatedByUpdate(current, service);
-    return isServing(current) || (wantsToRun(current.desiredState) && until(current) !== null);
+    return (
+      isServing(current) || mayBeMigrating(current) || (wantsToRun(current.desiredState) && until(current) !== null)
+    );
   });
   const limit = Math.max(parallelism, Math.floor((fresh.length + old.filter(hasServingTask).length) / 2));
   return {

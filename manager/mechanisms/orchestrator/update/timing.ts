@@ -12,6 +12,7 @@ import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { isExcluded } from "../../../../proto/model/task/outdated.ts";
 import { type Slot, isTerminatedOrLost } from "../slots.ts";
 import { type Failure, isCreatedByUpdate, waitingSince } from "./failure.ts";
+import { mayBeMigrating } from "../../../../proto/model/task/slow-start.ts";
 
 /**
  * Global tasks on newly excluded nodes have no successor. Each counts towards parallelism until it has stopped and the
@@ -63,7 +64,8 @@ export function stageOf(
   // Also wait for a task that is starting for another reason, but only until the deadline and not across restarts.
   const isComingUp = wantsToRun(current.desiredState) && current.restarts === 0 && current.quickFailures === 0;
   if (!isComingUp) return { isBusy: false, isWatched: false, until: null };
-  if (plan.progressDeadlineMs === Infinity) return { isBusy: true, isWatched: made, until: null };
+  if (plan.progressDeadlineMs === Infinity || mayBeMigrating(current))
+    return { isBusy: true, isWatched: made, until: null };
   const until = over(waitingSince(current, service, stalls), plan.progressDeadlineMs);
   return { isBusy: until !== null, isWatched: made && until !== null, until };
 }

@@ -29,6 +29,7 @@ import { type Slot, wasAssigned } from "../slots.ts";
 import { type Failure, earlyExitOf, failureOf, wrongPortOf } from "./failure.ts";
 import { hasServingTask, probationOf } from "./probation.ts";
 import { leavingUntil, stageOf } from "./timing.ts";
+import { mayBeMigrating, migrationAdvice } from "../../../../proto/model/task/slow-start.ts";
 
 export interface UpdateView {
   readonly plan: UpdatePlan;
@@ -67,6 +68,7 @@ export function updateViewOf(
   const { service, slots } = found;
   const plan = currentPlan(service);
   const { canary, failedSlots, forgivenSlots } = service.updateStatus ?? UpdateStatus.create();
+  const isAutomaticRollback = isRollback(service.updateStatus) && service.updateStatus?.reason !== "";
   const known = new Set([...failedSlots, ...forgivenSlots]);
   const view = {
     outdated: [] as Slot[],
@@ -105,6 +107,11 @@ export function updateViewOf(
     if (failure !== undefined && !isKnown) {
       if (blocked.has(slot) || awaitsHandover(slot)) view.excused.push(slotLabel(slot.current));
       else view.failures.push(failure);
+    }
+    if (isAutomaticRollback && mayBeMigrating(slot.current) && isOutdated(tx, slot.current, service)) {
+      isSettled = false;
+      trouble = migrationNote(slot.current);
+      continue;
     }
     if (isReverting(tx, slot, service)) {
       view.returning.push(slot);
@@ -174,6 +181,11 @@ function updatePriority(tx: ReadTx, { current }: Slot, service: NormalizedServic
 function probationNote({ monitorMs }: UpdatePlan): Note {
   const time = printDuration(monitorMs);
   return coded(because("probation"), `the remaining tasks are replaced once a new one has run for ${time}`);
+}
+
+/** A rollback has no earlier version to return to, so only another update interrupts the task. */
+function migrationNote(task: NormalizedTask): Note {
+  return compose(`${taskName(task)} is still starting, and `, migrationAdvice({ ...task, cause: "" }));
 }
 
 function troubleOf(task: NormalizedTask): Note | undefined {

@@ -279,6 +279,22 @@ for (const [title, change, slowMs, state] of [
     );
   });
 
+test("the update of a task with exclusive data waits as long as it takes, and says why", async () => {
+  await withTask(
+    async (bench) => {
+      bench.ground.check = () => 7;
+      await begun(bench);
+      await bench.clock.advance(700_000);
+      assert.deepEqual(bench.ground.process(id).signals, []);
+      assert.match(bench.last().status.error, /code 7; it may be migrating .*"tsswarm service rollback /);
+      bench.ground.check = () => 0;
+      await bench.clock.advance(5_000);
+      await until(bench, ({ status }) => status.state === TaskState.RUNNING && status.error === "");
+    },
+    { cause: UPDATE_CAUSE, hasExclusiveData: true },
+  );
+});
+
 test("an unhealthy container that survives SIGKILL is reported as failed only after it exits", async () => {
   await withTask(async (bench) => {
     const exit = bench.ground.exit.bind(bench.ground);

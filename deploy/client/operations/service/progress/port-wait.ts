@@ -6,6 +6,7 @@ import type { NormalizedService, NormalizedTask } from "../../../../../proto/mod
 import { taskName } from "../../../../../proto/model/task/name.ts";
 import { PortDeadline, reportsClosedPorts } from "../../../../../proto/model/routes/port-deadline.ts";
 import { updatePlanOf } from "../../../../../proto/model/service/update-plan.ts";
+import { mayBeMigrating } from "../../../../../proto/model/task/slow-start.ts";
 
 export class PortWait {
   /** By task ID, on this host's clock. */
@@ -26,6 +27,7 @@ export class PortWait {
       const seen = earlier.get(task.id) ?? { task, sinceMs: nowMs, changedMs: nowMs };
       const changedMs = seen.task.meta.updatedAtMs === task.meta.updatedAtMs ? seen.changedMs : nowMs;
       this.#waiting.set(task.id, { ...seen, task, changedMs });
+      if (mayBeMigrating(task)) continue;
       if (nowMs < Math.min(deadline.wrongAt(task, changedMs), seen.sinceMs + progressDeadlineMs)) continue;
       const limitMs = deadline.limitMs(task);
       return [

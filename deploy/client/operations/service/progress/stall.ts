@@ -5,11 +5,13 @@ import { drainLimitMs, mayBeDraining } from "../../../../../proto/model/routes/d
 import { updatePlanOf } from "../../../../../proto/model/service/update-plan.ts";
 import { TaskState, wantsToRun } from "../../../../../proto/model/task/state.ts";
 import { hasTaskReason } from "../../../../../proto/model/task/status.ts";
+import { mayBeMigrating } from "../../../../../proto/model/task/slow-start.ts";
 
 const STALLED_MS = 60_000;
 
 /** Giving up stops the new tasks, so one that is starting gets as long as in an update, after its start period. */
 export function stallLimitMs(service: NormalizedService, tasks: readonly NormalizedTask[]): number {
+  if (tasks.some(mayBeMigrating)) return Infinity;
   const { task, update } = service.spec;
   const isStarting = tasks.some(
     ({ desiredState, status }) =>

@@ -1,0 +1,164 @@
+// No time limit or automatic rollback stops a task that may be migrating its exclusive data.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { PortWait } from "../../../../../deploy/client/operations/service/progress/port-wait.ts";
+import { stallLimitMs } from "../../../../../deploy/client/operations/service/progress/stall.ts";
+import { deploys } from "../../../../../manager/lifecycle/stacks/rollout/operations.ts";
+import { updates } from "../../../../../manager/mechanisms/orchestrator/operations.ts";
+import { because } from "../../../../../proto/base/reason.ts";
+import { ContainerStatus, ContainerStatus_Health as Health, RouteTargets } from "../../../../../proto/gen/objects.ts";
+import type { NormalizedTask } from "../../../../../proto/model/objects.ts";
+import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
+import { mayBeMigrating } from "../../../../../proto/model/task/slow-start.ts";
+import { TaskState, wantsToRun } from "../../../../../proto/model/task/state.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { StackCluster } from "../../../../support/clusters/stack-cluster.ts";
+import { shop } from "../../../deploy/docker/compose/support/project.ts";
+
+const { COMPLETE, DEPLOYING, ROLLED_BACK, ROLLING_BACK } = DeploymentState;
+const DB = 'volumes: ["data:/data"]';
+
+/** A task of the image "slow" keeps starting until the test reports otherwise. */
+class Project extends StackCluster {
+  constructor() {
+    super();
+    const { fate } = this.fake;
+    this.fake.fate = (task) => (isSlow(task) && wantsToRun(task.desiredState) ? TaskState.STARTING : fate(task));
+  }
+
+  async begin(services: string, { isUp = true, timeoutMs = 0 } = {}): Promise<void> {
+    await this.send(shop(`services: { ${services} }\nvolumes: { data: {} }`, { isUp }).spec, { timeoutMs });
+  }
+
+  /** Returns the slow tasks, once their health checks have begun. */
+  untilSlow(count = 1): readonly NormalizedTask[] {
+    const slow = (): readonly NormalizedTask[] => this.fake.view.tasks.all().filter(isSlow);
+    this.until(() => slow().length === count);
+    const container = ContainerStatus.create({ health: Health.STARTING });
+    for (const task of slow())
+      this.fake.commit((tx) => tx.tasks.update({ ...task, status: { ...task.status, container } }));
+    return slow();
+  }
+
+  task({ id }: NormalizedTask): NormalizedTask {
+    return this.fake.view.tasks.get(id) ?? assert.fail("the task was deleted");
+  }
+
+  wait(minutes: number): void {
+    for (let step = 0; step < 2 * minutes; step += 1) {
+      this.fake.nowMs += 30_000;
+      while (this.fake.run() || this.fake.step());
+    }
+  }
+
+  image(key: string): string {
+    return this.service(`shop_${key}`).spec.task.container.image;
+  }
+
+  cancel(): Promise<unknown> {
+    return Promise.resolve(this.control.cancelDeployment({ stack: "shop", requestId: "" }, LOCAL));
+  }
+}
+
+function isSlow({ spec, status }: NormalizedTask): boolean {
+  return spec.container.image.startsWith("slow") && status.state === TaskState.STARTING;
+}
+
+async function upgrading(
+  { after = "", before = "", db = DB } = {},
+  options: { readonly isUp?: boolean; readonly timeoutMs?: number } = {},
+): Promise<{ readonly project: Project; readonly task: NormalizedTask }> {
+  const project = new Project();
+  await project.begin(`db: { image: "db:1", ${db} }, ${before}`, { ...options, timeoutMs: 0 });
+  assert.equal(project.finish().state, COMPLETE);
+  await project.begin(`db: { image: "slow:2", ${db} }, ${after}`, options);
+  return { project, task: project.untilSlow()[0] ?? assert.fail() };
+}
+
+for (const isUp of [true, false])
+  test(`${isUp ? "up" : "stack deploy"} outlasts its limits, says why, and then takes its remaining steps`, async () => {
+    const after = `web: { image: "web:1", depends_on: ${isUp ? "{ db: { condition: service_healthy } }" : "[db]"} }`;
+    const { project, task } = await upgrading({ after }, { isUp });
+    project.wait(45);
+    assert.deepEqual([project.deployment.state, project.task(task).desiredState], [DEPLOYING, TaskState.RUNNING]);
+    const { view } = project.fake;
+    assert.match(deploys.running(view)[0]?.waiting ?? "", /shop_db\.1.*migrating.*stack wait shop.*stack cancel shop/);
+    assert.match(updates.running(view)[0]?.waiting ?? "", /shop_db\.1.*migrating.*service rollback shop_db/);
+    project.fake.report(project.task(task), TaskState.RUNNING);
+    assert.deepEqual([project.finish().state, project.image("web")], [COMPLETE, "web:1"]);
+  });
+
+test("a task without exclusive data is stopped at the limit", async () => {
+  const { project } = await upgrading({ db: "init: true" });
+  project.wait(15);
+  assert.deepEqual([project.finish().state, project.image("db")], [ROLLED_BACK, "db:1"]);
+});
+
+test("a task that exits is rolled back at once", async () => {
+  const { project, task } = await upgrading();
+  project.fake.report(project.task(task), TaskState.FAILED, "exit 1", because("exited"));
+  project.wait(1);
+  assert.deepEqual([project.deployment.state, project.image("db")], [ROLLED_BACK, "db:1"]);
+});
+
+test("a timeout that passes is reported, and only a cancellation rolls back", async () => {
+  const { project, task } = await upgrading({}, { timeoutMs: 100_000 });
+  assert.equal(project.deployment.hasDefaultTimeout, undefined);
+  project.wait(30);
+  assert.deepEqual([project.deployment.hasDefaultTimeout, project.task(task).desiredState], [true, TaskState.RUNNING]);
+  await project.cancel();
+  assert.deepEqual([project.finish().state, project.image("db")], [ROLLED_BACK, "db:1"]);
+});
+
+for (const end of ["the task is ready", "a user cancels"])
+  test(`another service's failure rolls the task and its dependencies back only when ${end}`, async () => {
+    const { project, task } = await upgrading({
+      db: `${DB}, depends_on: [cache]`,
+      before: 'cache: { image: "cache:1" }, web: { image: "web:1" }',
+      after: 'cache: { image: "cache:2" }, web: { image: "stuck:2" }',
+    });
+    project.wait(45);
+    const images = (): readonly string[] => ["cache", "db", "web"].map((key) => project.image(key));
+    assert.deepEqual([project.deployment.state, ...images()], [ROLLING_BACK, "cache:2", "slow:2", "web:1"]);
+    assert.equal(project.task(task).desiredState, TaskState.RUNNING);
+    if (end === "a user cancels") await project.cancel();
+    else project.fake.report(project.task(task), TaskState.RUNNING);
+    const { reason, state } = project.finish();
+    assert.deepEqual([state, ...images()], [ROLLED_BACK, "cache:1", "db:1", "web:1"]);
+    assert.match(reason, /shop_web/);
+  });
+
+test("an update's rollback for one replica waits for another that is still starting", async () => {
+  const project = new Project();
+  const rest = `${DB}, deploy: { mode: global, update_config: { parallelism: 3, failure_action: rollback } }`;
+  await project.begin(`db: { image: "db:1", ${rest} }`);
+  project.finish();
+  await project.begin(`db: { image: "slow:2", ${rest} }`);
+  const [failing = assert.fail(), ...others] = project.untilSlow(3);
+  project.fake.report(failing, TaskState.FAILED, "exit 1", because("exited"));
+  project.wait(30);
+  assert.equal(project.image("db"), "db:1");
+  assert.ok(others.every((task) => mayBeMigrating(project.task(task))));
+  for (const task of others) project.fake.report(project.task(task), TaskState.RUNNING);
+  project.wait(2);
+  assert.equal(project.finish().state, ROLLED_BACK);
+  assert.ok(others.every((task) => !wantsToRun(project.task(task).desiredState)));
+});
+
+test("a service command does not give up on closed ports, unless the task is healthy and listens elsewhere", async () => {
+  const { project, task } = await upgrading();
+  const service = project.service("shop_db");
+  for (const [health, givesUp] of [
+    [Health.NONE, false],
+    [Health.HEALTHY, true],
+  ] as const) {
+    const closedPorts = { ports: [80], listeners: [{ address: "0.0.0.0", port: 9000 }] };
+    const status = { ...task.status, error: "closed", closedPorts, container: ContainerStatus.create({ health }) };
+    const tasks = [{ ...task, status, routeTargets: RouteTargets.create() }];
+    const ports = new PortWait();
+    ports.check(service, tasks, 0);
+    assert.equal(ports.check(service, tasks, 3_600_000) !== undefined, givesUp);
+    assert.equal(stallLimitMs(service, tasks) < Infinity, givesUp);
+  }
+});
