@@ -5,6 +5,7 @@ import type { MachineOptions } from "../../proto/gen/containers.ts";
 import type { ContainerSpec, Resources } from "../../proto/gen/specs.ts";
 import type { NetworkRequest } from "../network/request.ts";
 import type { ExpectedPaths } from "../volume/host-storage.ts";
+import type { Renewal } from "../volume/refill.ts";
 
 export interface ContainerRequest {
   /** [0-9a-f]{64} */
@@ -47,6 +48,8 @@ export interface ContainerRequest {
   readonly isOfBuild?: boolean;
   /** For the task of a `service run`. */
   readonly isOneOff?: boolean;
+  /** Which data its kept anonymous volumes must have. */
+  readonly renewal?: Renewal | undefined;
   /** The initial terminal size. */
   readonly size?: { readonly columns: number; readonly rows: number } | undefined;
   /** The running containers whose namespaces it joins. */

@@ -26,7 +26,7 @@ import type { Origin } from "../volume/refill.ts";
 export async function withVolumes<
   Request extends Pick<
     ContainerRequest,
-    "expectedPaths" | "id" | "isOfBuild" | "isOneOff" | "isTrial" | "requiredVolumes" | "spec" | "title"
+    "expectedPaths" | "id" | "isOfBuild" | "isOneOff" | "isTrial" | "renewal" | "requiredVolumes" | "spec" | "title"
   >,
 >(
   request: Request,
@@ -107,7 +107,12 @@ export function originOf(
 function useOf(
   mount: Mount,
   image: ContainerImage,
-  { isOneOff, isTrial, mounts }: Pick<ContainerRequest, "isOneOff" | "isTrial"> & { readonly mounts: readonly Mount[] },
+  {
+    isOneOff,
+    isTrial,
+    mounts,
+    renewal,
+  }: Pick<ContainerRequest, "isOneOff" | "isTrial" | "renewal"> & { readonly mounts: readonly Mount[] },
 ): VolumeUse {
   const { layers, seeds } = image;
   const { source: name, target, volumeDriver: driver, volumeOptions: options } = mount;
@@ -128,7 +133,7 @@ function useOf(
     seed: seed && { ...seed, layers: seeds?.get(seed.digest)?.layers },
     image: isFilled ? { layers, path: posix.resolve(target) } : undefined,
     origin: follows
-      ? { ...originOf(image, { mounts, target }), isTrial, isInherited: mount.volumeSingleCopy }
+      ? { ...originOf(image, { mounts, target }), isTrial, renewal, isInherited: mount.volumeSingleCopy }
       : undefined,
   };
 }

@@ -37,6 +37,7 @@ export function requestOf(requested: NormalizedTask, node: TemplateNode): Contai
     annotations: { "tsswarm.task": task.id, "tsswarm.service": task.serviceName },
     network: networkRequestOf(task),
     ...(task.spec.oneOff && { isOneOff: true }),
+    renewal: { id: task.spec.volumeRenewal ?? "", serviceId: task.serviceId, isDue: task.renewsVolumes === true },
     requiredVolumes: task.volumes?.required,
     expectedPaths: task.volumes,
     // Existing services may bind a real Docker daemon's socket, from before tsswarm had its own. Stacks were introduced

@@ -25,7 +25,7 @@ import {
 } from "./image-files.ts";
 import { type MergePlan, applyMerge, asRollback, planMerge } from "./merge.ts";
 import { DATA, type VolumeRecord } from "./record.ts";
-import type { StagedCopies } from "./staging.ts";
+import { RENEWAL_LABEL, type StagedCopies } from "./staging.ts";
 import type { StoredVolume } from "./types.ts";
 import { mayHaveFilled } from "./unknown-origin.ts";
 
@@ -44,9 +44,18 @@ export interface Origin extends ImageDirectory {
   readonly isInherited?: boolean | undefined;
   /** The container only tests whether its task could start, perhaps while the previous one runs. */
   readonly isTrial?: boolean | undefined;
+  readonly renewal?: Renewal | undefined;
 }
 
-interface Sharing {
+export interface Renewal {
+  /** TaskSpec.volume_renewal, or empty. */
+  readonly id: string;
+  readonly serviceId: string;
+  /** Task.renews_volumes. */
+  readonly isDue: boolean;
+}
+
+export interface Sharing {
   /** Another container has the volume mounted. */
   readonly isShared: boolean;
   /** The name of one that will still run when the task starts. */
@@ -96,6 +105,7 @@ export class Refills {
     { name, origin, ...sharing }: Sharing & { readonly name: string; readonly origin: Origin },
     signal: AbortSignal,
   ): Promise<void> {
+    if ((await this.#renew({ name, origin, ...sharing })) && origin.isTrial === true) return;
     const volume = this.#deps.catalog.find(name);
     const { path, record } = volume;
     if (isExternal(record)) return;
@@ -104,6 +114,19 @@ export class Refills {
     if (isSame && (digest === digestOf(NO_FILES) || (await exists(listPath({ path, digest }))))) return;
     if (isSame || (await isEmpty(join(path, DATA)))) return this.#record(volume, { origin, isExact: true }, signal);
     await this.#unpacked(origin, (image) => this.#merge(volume, { image, ...sharing }, signal), signal);
+  }
+
+  /** Returns whether the task gets other data than the volume had. */
+  async #renew({
+    name,
+    origin,
+    ...sharing
+  }: Sharing & { readonly name: string; readonly origin: Origin }): Promise<boolean> {
+    const { isTrial = false, renewal } = origin;
+    const volume = this.#deps.catalog.find(name);
+    if (renewal === undefined || (renewal.id === "" && !(RENEWAL_LABEL in volume.record.labels))) return false;
+    const { followRenewal } = await import("./renew.ts");
+    return followRenewal(this.#deps, { ...sharing, isTrial, renewal, volume });
   }
 
   async #merge(
@@ -215,9 +238,8 @@ function planFor(
 
 function cannotFollow({ name }: VolumeRecord, { isInherited, path }: Origin, why: string): string {
   const renew =
-    isInherited === true
-      ? `to delete it and use the image's files, run "tsswarm down" and "tsswarm volume rm --cluster ${name}" first`
-      : "to leave it behind and use the image's files, with --anonymous-volumes discard (x-tsswarm.anonymous_volumes)";
+    `to delete its data and use the image's files, run "tsswarm up --renew-anon-volumes"` +
+    (isInherited === true ? "" : ", or without up use --anonymous-volumes discard (x-tsswarm.anonymous_volumes)");
   return (
     `volume ${name} cannot get the new image's files: ${why}. To keep the volume as it is, update with ` +
     `--mount-add dst=${path},volume-nocopy (in a stack file, volume.nocopy); ${renew}`

@@ -12,12 +12,16 @@ import { namesIn } from "../../proto/base/optional-files.ts";
 import { checkVolumeName } from "../../proto/model/volume/volume.ts";
 import { isExternal } from "./backends.ts";
 import { type VolumeCatalog, creationError } from "./catalog.ts";
-import { exists } from "./content.ts";
+import { exists, isEmpty } from "./content.ts";
 import { type VolumeRecord, createVolumeDir, readVolume, writeRecord } from "./record.ts";
 import { checkSpace } from "../../proto/base/disk-space.ts";
 import type { StoredVolume, VolumeStaging, VolumeTemplate } from "./types.ts";
 
 export const STAGED = ".staged";
+/** In a volume's directory: the volume as it was before a renewal (renew.ts). */
+export const EARLIER = "earlier";
+/** The IDs of the service and of the renewal that the data belongs to, separated by a space. */
+export const RENEWAL_LABEL = "tsswarm.anonymous.renewal";
 const COMPLETE = "complete";
 const IN_PLACE = "in place";
 const OLD = ".old";
@@ -53,8 +57,10 @@ export class StagedCopies implements VolumeStaging {
       const record = await readVolume(old);
       if (record === "damaged") continue;
       const path = this.#catalog.path(record.name);
-      if (await exists(path)) await this.#catalog.discard(old);
-      else await rename(old, path);
+      const earlier = join(path, EARLIER);
+      if (!(await exists(path))) await rename(old, path);
+      else if ((await exists(earlier)) && (await isEmpty(earlier))) await rename(old, earlier);
+      else await this.#catalog.discard(old);
     }
   }
 
@@ -170,6 +176,27 @@ export class StagedCopies implements VolumeStaging {
     }
     if (replaces) await (keepsOld ? rename(old, staged.path) : catalog.discard(old));
     await rm(join(path, COMPLETE), { force: true });
+  }
+
+  /**
+   * Exchanges a volume with its earlier copy, which gets that record. The caller holds the volume's lock. An empty
+   * directory in the incoming copy tells `open` where the outgoing one belongs.
+   */
+  async exchange(record: VolumeRecord): Promise<void> {
+    const path = this.#catalog.path(record.name);
+    const earlier = join(path, EARLIER);
+    const old = join(this.#dir, basename(this.temporary()) + OLD);
+    await mkdir(this.#dir, { recursive: true, mode: 0o700 });
+    await mkdir(join(earlier, EARLIER), { recursive: true });
+    await writeRecord(earlier, record);
+    await rename(path, old);
+    await rename(join(old, EARLIER), path).catch(async (error: unknown) => {
+      await rename(old, path);
+      throw error;
+    });
+    this.#catalog.adopt(record);
+    await rename(old, earlier);
+    await Promise.all([path, dirname(path), this.#dir].map((dir) => syncDirectory(dir)));
   }
 
   #remove(entry: string, signal: AbortSignal): Promise<void> {

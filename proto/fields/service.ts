@@ -90,6 +90,7 @@ const TASK_ROWS = {
   placement: "nested",
   oneOff: { flag: null, docker: null, compose: null, pretty: null },
   composeLifecycle: { flag: null, docker: null, compose: "custom", pretty: null },
+  volumeRenewal: { flag: null, docker: null, compose: null, pretty: null },
   discovery: { flag: null, docker: null, compose: "custom", pretty: null },
   forceUpdate: { flag: "custom", docker: "custom", compose: null, pretty: null },
   networks: { flag: "custom", docker: "custom", compose: "custom", pretty: "custom" },

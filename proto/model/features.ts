@@ -220,6 +220,8 @@ export const FEATURES: readonly Feature[] = [
   },
   // An older manager drops it, and then limits the task's start as it always did.
   { level: 5, what: "a task's exclusive data", fields: ["Task.hasExclusiveData?"], otherwise: "store" },
+  { level: 5, what: "--renew-anon-volumes", fields: ["TaskSpec.volumeRenewal?"], otherwise: "refuse", onNodes: true },
+  { level: 5, what: "a task that renews its volumes", fields: ["Task.renewsVolumes?"], otherwise: "refuse" },
   { level: 5, what: "--anonymous-volumes", fields: ["ServiceSpec.anonymousVolumes?"], otherwise: "refuse" },
   // An older manager drops them, and the node reports them again in its next session.
   {

@@ -176,9 +176,7 @@ services:
   assert.deepEqual(await shop.taskIds(...names), before);
   await assertSeen("edited");
 
-  const [, volume] = /"tsswarm down" and "tsswarm volume rm --cluster (\S+)"/.exec(conflict.stderr) ?? [];
-  await shop.run("down");
-  await lab.run("volume", "rm", "--cluster", volume);
-  await shop.run("up");
+  assert.match(conflict.stderr, /"tsswarm up --renew-anon-volumes"/);
+  await shop.run("up", "--renew-anon-volumes", "--yes");
   assert.equal(await shop.exec("web", "cat /code/*"), "five\n");
 });

@@ -7,6 +7,7 @@ import {
   mkdirSync,
   readFileSync,
   readdirSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -213,6 +214,34 @@ test("a kept volume gets the new image's files beside those that a task added, a
   await node.volumes.remove("added", bound());
 });
 
+test("a renewal starts a kept volume again from the image, once, and a rollback has the old data back", async () => {
+  const run = async (version: string, script: string, volumeRenewal?: string, change: object = {}): Promise<void> => {
+    const task = taskOf(script, [keptSite("renewed")]);
+    await succeeds(await siteTask(version, { ...task, spec: { ...task.spec, volumeRenewal }, ...change }));
+  };
+  const due = { renewsVolumes: true };
+  await run("v1", "echo mine > /site/page");
+  await run("v2", "grep v2 /site/page && echo failed > /site/page", "first", { ...due, desiredState: TaskState.READY });
+  await run("v1", "grep mine /site/page");
+  await run("v2", "grep v2 /site/page && echo new > /site/page", "second", due);
+  await run("v2", "grep new /site/page", "second", due);
+  assert.equal(readdirSync(join(dir, "renewed/earlier")).includes("earlier"), false);
+
+  // A crash before the last rename of the exchange.
+  renameSync(join(dir, "renewed/earlier"), join(dir, ".staged/crashed.old"));
+  mkdirSync(join(dir, "renewed/earlier"));
+  node = await openNode();
+  await run("v1", "grep mine /site/page");
+  await run("v2", "grep new /site/page", "second");
+  // A renewal that is over empties nothing.
+  await run("v2", "grep new /site/page", "missed");
+
+  // The next service of that name continues with the data.
+  await run("v2", "grep new /site/page", undefined, { serviceId: "next" });
+  assert.equal(existsSync(join(dir, "renewed/earlier")), false);
+  await node.volumes.remove("renewed", bound());
+});
+
 test("an update fails while the old task still runs if both changed a file, also before the volume was named", async () => {
   const mounts = [keptSite("early")];
   const first = taskOf("echo mine > /site/page && touch /site/done && sleep 600");
@@ -223,7 +252,7 @@ test("an update fails while the old task still runs if both changed a file, also
   const standby = { ...taskOf("true", mounts), replaces: first.id, desiredState: TaskState.READY };
   await assert.rejects(
     siteTask("v2", standby),
-    /volume early .* changed \/site\/page\. .*--mount-add dst=\/site,volume-nocopy.*--anonymous-volumes discard/,
+    /volume early .* changed \/site\/page\. .*--mount-add dst=\/site,volume-nocopy.*--renew-anon-volumes.*--anonymous-volumes discard/,
   );
   await old.shutdown(bound());
   const asItIs = [{ ...keptSite("early"), volumeNoCopy: true }];

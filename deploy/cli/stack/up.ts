@@ -32,6 +32,7 @@ export function addUp(command: Command, context: Context): void {
         "missing",
       ]),
     )
+    .option("-V, --renew-anon-volumes", "Delete the data of anonymous volumes, which start again from the image")
     .option("--remove-orphans", "Remove services that are not in the Compose file or its enabled profiles")
     .option(
       "--replace <list>",

@@ -94,6 +94,7 @@ export const TASK_RULES: Rules<TaskSpec> = {
   // A link resolves only what the task could resolve anyway.
   discovery: "any",
   composeLifecycle: "any",
+  volumeRenewal: "any",
   // Only the leader sets it.
   oneOff: "any",
   forceUpdate: "any",

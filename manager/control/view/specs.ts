@@ -34,6 +34,7 @@ export const resources: Mask<Specs.Resources> = maskOf<Specs.Resources>()(
 );
 
 export const taskSpec: Mask<Specs.TaskSpec> = maskOf<Specs.TaskSpec>()(["forceUpdate", "composeLifecycle"], {
+  volumeRenewal: (id) => id,
   container: containerSpec,
   discovery: maskOf<Specs.Discovery>()(["links", "containerName"], {}),
   oneOff: maskOf<Specs.OneOff>()(["serviceId", "serviceName", "serviceLabels", "stdin"], { claims: hiddenList }),

@@ -94,6 +94,7 @@ export const task: Mask<Objects.Task> = maskOf<Objects.Task>()(
     defaultLog: logConfig,
     blocksMetadata: (blocks) => blocks,
     hasExclusiveData: (has) => has,
+    renewsVolumes: (renews) => renews,
     routeTargets: maskOf<Objects.RouteTargets>()([], { targets: routeTargets }),
   },
 );

@@ -72,6 +72,7 @@ function taskOf({ id, spec }: NormalizedService, run: Run): EveryField<TaskSpec>
     restart: RestartPolicy.create({ condition: RestartPolicy_Condition.NONE }),
     forceUpdate: 0,
     composeLifecycle: undefined,
+    volumeRenewal: undefined,
     oneOff: { serviceId: id, serviceName: name, serviceLabels: labels, stdin: run.request.stdin, claims: run.claims },
   };
 }

@@ -19,7 +19,7 @@ import type { ReadTx } from "../../persistence/store/tx.ts";
 import { homeWarnings } from "../../mechanisms/volumes/warnings.ts";
 import { checkedBackups } from "./backup-schedules.ts";
 import { routeWarnings } from "../routes/sources.ts";
-import { fieldError } from "../../mechanisms/validation/fields.ts";
+import { fieldError, checkText } from "../../mechanisms/validation/fields.ts";
 import { checkHostSysctls } from "../../mechanisms/validation/host-sysctls.ts";
 import { checkInertSettings } from "../../mechanisms/validation/inert-settings.ts";
 import { validateServiceSpec } from "../../mechanisms/validation/service.ts";
@@ -60,7 +60,7 @@ export function preparedSpec(
   if (before?.task.oneOff !== undefined)
     throw fieldError("spec", `${before.name} is a one-off command, which can be removed but not changed`);
   const kept = withEarlierImages(
-    withKeptSettings(withoutKeptVolumes(normalizeServiceSpec(request.spec)), before),
+    withKeptSettings(withRenewalOf(withoutKeptVolumes(normalizeServiceSpec(request.spec)), before), before),
     before,
   );
   // An invalid policy must not pass for the empty one, which removes autoscaling.
@@ -68,6 +68,13 @@ export function preparedSpec(
   checkImageVolumes(request.imageVolumes);
   const spec = checkedBackups(view, withEffectiveMounts(withEarlierSeeds(view, kept, before), before), before);
   return withEffectiveDigest(withKeptVolumesOf(withKeptOpenPorts(spec, before), before), { before, isResolved });
+}
+
+/** Most clients leave the renewal out, and losing it would bring back the data from before it. */
+function withRenewalOf(spec: NormalizedServiceSpec, before: NormalizedServiceSpec | undefined): NormalizedServiceSpec {
+  const { volumeRenewal = before?.task.volumeRenewal } = spec.task;
+  checkText({ path: "task.volume_renewal", value: volumeRenewal ?? "" }, 64);
+  return spec.task.volumeRenewal === volumeRenewal ? spec : { ...spec, task: { ...spec.task, volumeRenewal } };
 }
 
 /** Throws if the spec, whose references are resolved, conflicts with other services, the hosts or its volumes. */

@@ -10,6 +10,7 @@ import { fieldError } from "../../mechanisms/validation/fields.ts";
 export interface OrderedService {
   readonly spec: NormalizedServiceSpec;
   readonly preDeploy: boolean;
+  readonly renewsVolumes: boolean;
   readonly imageVolumes: ImageVolumes | undefined;
   /** Names of the services that it waits for. */
   readonly after: readonly string[];
@@ -53,7 +54,7 @@ export function sortByDependencies(
 }
 
 function checked(
-  { dependsOn, imageVolumes, preDeploy, ...requested }: StackService,
+  { dependsOn, imageVolumes, preDeploy, renewsVolumes = false, ...requested }: StackService,
   {
     specs,
     warn,
@@ -81,5 +82,5 @@ function checked(
     return other !== undefined && !isJob(other) && condition === StackDependency_Condition.STARTED ? [service] : [];
   });
   const restartsWith = dependsOn.filter(({ restart }) => restart === true).map(({ service }) => service);
-  return { spec, preDeploy, imageVolumes, after, afterStart, restartsWith };
+  return { spec, preDeploy, renewsVolumes, imageVolumes, after, afterStart, restartsWith };
 }

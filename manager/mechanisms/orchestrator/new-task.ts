@@ -21,6 +21,7 @@ import { isOnlyRecord } from "../volumes/host-paths/last-task.ts";
 import { isInterrupted } from "./update/failure.ts";
 import { isMigrated } from "../../../proto/model/migrated.ts";
 import { exclusiveMounts } from "../../../proto/model/volume/storage.ts";
+import { DeploymentState } from "../../../proto/model/service/stack.ts";
 
 /** The spec defaults to the service's latest. */
 export interface NewTaskOptions {
@@ -68,6 +69,7 @@ export function newTask(
     defaultLog: tx.clusters.all()[0]?.spec.defaultLog ?? {},
     blocksMetadata: blocksMetadata(tx, service) || undefined,
     hasExclusiveData: exclusiveMounts(service.spec, spec.container.mounts).length > 0 || undefined,
+    renewsVolumes: isRenewing(tx, spec) || undefined,
     routeTargets: like === undefined ? routeTargetsOf(service.spec) : like.routeTargets,
     status: TaskStatus.create({ state: TaskState.NEW, atMs: now, message: "created" }),
     desiredState: waits ? TaskState.READY : TaskState.RUNNING,
@@ -87,6 +89,10 @@ export function newTask(
 function blocksMetadata(tx: ReadTx, service: NormalizedService): boolean {
   const owner = tx.services.get(service.spec.task.oneOff?.serviceId ?? "") ?? service;
   return isMigrated(tx, 5) && owner.inheritsMetadata !== true;
+}
+
+function isRenewing(tx: ReadTx, { volumeRenewal }: NormalizedTask["spec"]): boolean {
+  return volumeRenewal !== undefined && tx.deployments.get(volumeRenewal)?.state === DeploymentState.DEPLOYING;
 }
 
 function latestSpec({ jobStatus, spec: { task } }: NormalizedService): NormalizedTask["spec"] {

@@ -357,7 +357,7 @@ function composeChanges({ filesDigest: digest }: LabFacts): readonly Change[] {
   };
   const port = { targetPort: 80, publishMode: PortConfig_PublishMode.HOST };
   return [
-    ...each("task.", { "discovery.links": { site: "web" }, composeLifecycle: true }),
+    ...each("task.", { "discovery.links": { site: "web" }, composeLifecycle: true, volumeRenewal: "past" }),
     ...each("task.", { "discovery.containerName": "site", "placement.beside": "web" }),
     { path: "endpoint.ports.0.hostIp", value: "127.0.0.1", with: { "endpoint.ports.0": port } },
     {

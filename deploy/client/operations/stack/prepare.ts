@@ -32,6 +32,8 @@ export interface StackOptions extends StackSource, ImageOptions {
   readonly replace?: readonly string[] | undefined;
   /** With `up`, the writable directories and files whose copy in the cluster stays in use despite local edits. */
   readonly keep?: readonly string[] | undefined;
+  /** With `up`, the anonymous volumes lose their data and start again from the image. It needs `confirm`. */
+  readonly renewAnonVolumes?: boolean | undefined;
   /** With `up`, "always" follows tags that have moved in their registries. The default is each `pull_policy`. */
   readonly pull?: "always" | "missing" | undefined;
   /** @internal Runs the builds and returns their images by name. Without it, nothing is built. */

@@ -65,7 +65,8 @@ async function complete(
     { ...options, pinOf: (spec, before) => pinOf(project, { spec, before }, request.pull) },
     onProgress,
   );
-  const services = withAnonymousVolumes(prepared.spec.services, { ...project, stack: stack.name }, onProgress);
+  const named = withAnonymousVolumes(prepared.spec.services, { ...project, stack: stack.name }, onProgress);
+  const services = request.renewAnonVolumes === true ? named.map((each) => ({ ...each, renewsVolumes: true })) : named;
   return { ...prepared, spec: { ...stack, services } };
 }
 

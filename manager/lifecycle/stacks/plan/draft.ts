@@ -51,6 +51,7 @@ export type NeedsUserns = (change: Readonly<Record<"before" | "after", Normalize
 
 export class Draft {
   readonly stack: string;
+  readonly deploymentId: string;
   readonly real: ReadTx;
   /** The cluster state after the steps simulated so far. */
   readonly view: ReadTx;
@@ -72,6 +73,7 @@ export class Draft {
   constructor(options: DraftOptions) {
     this.#options = options;
     this.stack = options.deployment.stack;
+    this.deploymentId = options.deployment.id;
     this.obstacles = options.listsObstacles ? [] : undefined;
     this.ignored = options.ignored;
     this.needsUserns = options.needsUserns;

@@ -50,8 +50,9 @@ export function hasCompleted({ real }: Draft, job: NormalizedService): boolean {
 
 /** The volumes that get the files of the service's new image, which a script that inherits them may have to process. */
 function refilledVolumes({ before, spec: { task } }: ServiceChange): readonly string[] {
-  if (before === undefined || imageWithDigest(before.spec.task.container) === imageWithDigest(task.container))
-    return [];
+  if (before === undefined) return [];
+  const { container, volumeRenewal } = before.spec.task;
+  if (imageWithDigest(container) === imageWithDigest(task.container) && volumeRenewal === task.volumeRenewal) return [];
   return task.container.mounts.filter(followsImage).map(({ source }) => source);
 }
 

@@ -28,6 +28,7 @@ import type { OrderedService } from "../order.ts";
 import { withRequiredUserns } from "./required-userns.ts";
 import type { StackObstacle } from "../../../../proto/gen/stacks.ts";
 import { labeled } from "../../../../proto/base/warning.ts";
+import { withRenewal } from "./renewals.ts";
 
 export interface ServiceChange extends OrderedService {
   readonly action: Action;
@@ -48,10 +49,11 @@ export function changeOf(draft: Draft, requested: OrderedService): ServiceChange
   if (missing !== undefined) throw notFound(missing.message);
   const meant = withPublishablePorts(draft, prepared, before?.spec);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });
-  const { spec, warnings } =
+  const { spec: mounted, warnings } =
     before === undefined
       ? withFirstVolumes(draft.real, meant, requested.imageVolumes)
       : { spec: withoutCosmeticChanges(withSameImage(meant, before), before), warnings: [] };
+  const spec = requested.renewsVolumes ? withRenewal(draft, mounted) : mounted;
   draft.warnings.push(...warnings.map((warning) => labeled(warning, `service ${spec.name}`)));
   const stored = resolveReferences(view, spec);
   const change = { ...requested, spec, before, differences: [] };

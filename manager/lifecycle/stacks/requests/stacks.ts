@@ -62,6 +62,7 @@ import { checkAvailable } from "../available.ts";
 import { type Operations, checkStart } from "../../../operations/blockers.ts";
 import { subject } from "../../../operations/source.ts";
 import { slowStartsOf } from "../rollout/slow-starts.ts";
+import { renewalLosses } from "../plan/renewals.ts";
 
 export interface StackDeps extends ServiceDeps, NodeQueryDeps {
   readonly operations: Operations;
@@ -120,6 +121,7 @@ export async function* deployStack(
   };
   const changesIn = (view: ReadTx): readonly string[] => [
     ...dataChanges(view, stack.name, specs),
+    ...renewalLosses(view, draft),
     ...endedProtection({ view, planned: draft.view }, stack.name),
     ...routeLossesOfDeploy({ view, planned: draft.view }, stack.name),
     ...usernsLossesOfDeploy({ view, planned: draft.view }, stack.name),

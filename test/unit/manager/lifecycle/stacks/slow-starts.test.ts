@@ -2,10 +2,13 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createDaemonClient } from "../../../../../deploy/client/client.ts";
+import { followDeployment } from "../../../../../deploy/client/operations/stack/wait.ts";
 import { PortWait } from "../../../../../deploy/client/operations/service/progress/port-wait.ts";
 import { stallLimitMs } from "../../../../../deploy/client/operations/service/progress/stall.ts";
 import { deploys } from "../../../../../manager/lifecycle/stacks/rollout/operations.ts";
 import { updates } from "../../../../../manager/mechanisms/orchestrator/operations.ts";
+import { systemClock } from "../../../../../proto/base/clock.ts";
 import { because } from "../../../../../proto/base/reason.ts";
 import { ContainerStatus, ContainerStatus_Health as Health, RouteTargets } from "../../../../../proto/gen/objects.ts";
 import type { NormalizedTask } from "../../../../../proto/model/objects.ts";
@@ -107,6 +110,21 @@ test("a timeout that passes is reported, and only a cancellation rolls back", as
   assert.equal(project.deployment.hasDefaultTimeout, undefined);
   project.wait(30);
   assert.deepEqual([project.deployment.hasDefaultTimeout, project.task(task).desiredState], [true, TaskState.RUNNING]);
+  const { signal } = new AbortController();
+  const client = createDaemonClient({
+    control: () => Promise.resolve(project.client),
+    local: () => assert.fail(),
+    http: () => assert.fail(),
+    signal,
+  });
+  await assert.rejects(
+    followDeployment(
+      { ...client, signal, clock: systemClock, now: Date.now },
+      { name: "shop", requestId: "", timeoutMs: 100_000 },
+      () => undefined,
+    ),
+    /stack shop is not deployed after 1m40s: .*migrating.*stack wait shop.*stack cancel shop/,
+  );
   await project.cancel();
   assert.deepEqual([project.finish().state, project.image("db")], [ROLLED_BACK, "db:1"]);
 });

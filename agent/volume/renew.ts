@@ -1,0 +1,95 @@
+// Renews a kept anonymous volume for `up --renew-anon-volumes`. The volume changes places with an empty one, and its
+// old data waits inside the new directory (staging.ts), so that a rollback can exchange them again.
+// Invariant: a volume has at most one earlier copy, and an exchange deletes nothing.
+
+import { lstat } from "node:fs/promises";
+import { join } from "node:path";
+import { preconditionError } from "../../proto/base/errors.ts";
+import { because } from "../../proto/base/reason.ts";
+import { kindOf } from "./backends.ts";
+import type { VolumeCatalog } from "./catalog.ts";
+import { exists, isEmpty } from "./content.ts";
+import { ORIGIN_LABEL } from "./image-files.ts";
+import { DATA, type VolumeRecord, createVolumeDir, readVolume } from "./record.ts";
+import type { Renewal, Sharing } from "./refill.ts";
+import { EARLIER, RENEWAL_LABEL, type StagedCopies } from "./staging.ts";
+import type { StoredVolume } from "./types.ts";
+
+interface Deps {
+  readonly catalog: VolumeCatalog;
+  readonly staging: StagedCopies;
+}
+
+interface Request extends Sharing {
+  readonly volume: StoredVolume;
+  readonly renewal: Renewal;
+  readonly isTrial: boolean;
+}
+
+/**
+ * Gives the volume the data of the task's renewal, and returns whether that is other data than it had. A trial only
+ * checks that this is possible. Call it under the volume's lock.
+ */
+export async function followRenewal({ catalog, staging }: Deps, request: Request): Promise<boolean> {
+  const { isTrial, renewal, volume } = request;
+  const { path, record } = volume;
+  const own = renewalOf(record);
+  const isSameService = own.serviceId === renewal.serviceId;
+  if (isSameService && own.id === renewal.id) return false;
+  const earlierPath = join(path, EARLIER);
+  const earlier = await readVolume(earlierPath);
+  const isRestored = !renewal.isDue && isSameService && earlier !== "damaged" && belongsTo(earlier, renewal);
+  // A volume that this task has just created has no data to keep.
+  const isRenewed = renewal.isDue && (ORIGIN_LABEL in record.labels || !(await isEmpty(join(path, DATA))));
+  if (isRestored || isRenewed) await checkExchangeable(request);
+  if (isTrial) return isRestored || isRenewed;
+  // A later service of the same name continues with the current data, and has no version to roll back to.
+  if ((isRenewed || !isSameService) && (await exists(earlierPath))) await catalog.discard(earlierPath);
+  if (isRestored) await staging.exchange(relabeled(record, { renewal, origin: earlier.labels[ORIGIN_LABEL] }));
+  else if (isRenewed) {
+    const empty = relabeled(record, { renewal, origin: undefined });
+    await createVolumeDir(empty, { path: earlierPath, temporary: catalog.temporary() });
+    await staging.exchange(empty);
+  } else await catalog.save(relabeled(record, { renewal, origin: record.labels[ORIGIN_LABEL] }));
+  return isRestored || isRenewed;
+}
+
+/** Data that the service has not labeled is from before its first renewal. */
+function belongsTo(record: VolumeRecord, { id, serviceId }: Renewal): boolean {
+  const own = renewalOf(record);
+  return id === (own.serviceId === serviceId ? own.id : "");
+}
+
+async function checkExchangeable({ blocker, isShared, isTrial, volume: { path, record } }: Request): Promise<void> {
+  const title = `volume ${record.name} cannot be renewed or restored`;
+  const [outer, inner] = await Promise.all([lstat(path), lstat(join(path, DATA))]);
+  if (kindOf(record) !== "directory" || outer.dev !== inner.dev || !inner.isDirectory())
+    throw preconditionError(
+      `${title}, because it is not a plain directory: to delete its data, run "tsswarm down" and "tsswarm volume rm --cluster ${record.name}"`,
+    );
+  if (blocker !== undefined)
+    throw preconditionError(`${title} while ${blocker} uses it: try again when that has ended`);
+  if (isShared && !isTrial)
+    throw preconditionError(
+      `${title}: another container is running on it, and must stop first`,
+      because("volume-in-use"),
+    );
+}
+
+function renewalOf({ labels }: VolumeRecord): Pick<Renewal, "id" | "serviceId"> {
+  const [serviceId = "", id = ""] = labels[RENEWAL_LABEL]?.split(" ") ?? [];
+  return { id, serviceId };
+}
+
+/** `origin` is the label that says which image the data belongs to. */
+function relabeled(
+  record: VolumeRecord,
+  { origin, renewal }: { readonly renewal: Renewal; readonly origin: string | undefined },
+): VolumeRecord {
+  const { [ORIGIN_LABEL]: _origin, ...labels } = record.labels;
+  const own = {
+    [RENEWAL_LABEL]: `${renewal.serviceId} ${renewal.id}`,
+    ...(origin !== undefined && { [ORIGIN_LABEL]: origin }),
+  };
+  return { ...record, labels: { ...labels, ...own } };
+}
