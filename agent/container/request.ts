@@ -5,7 +5,7 @@ import type { MachineOptions } from "../../proto/gen/containers.ts";
 import type { ContainerSpec, Resources } from "../../proto/gen/specs.ts";
 import type { NetworkRequest } from "../network/request.ts";
 import type { ExpectedPaths } from "../volume/host-storage.ts";
-import type { Renewal } from "../volume/refill.ts";
+import type { Renewal } from "../volume/types.ts";
 
 export interface ContainerRequest {
   /** [0-9a-f]{64} */

@@ -26,7 +26,7 @@ import {
 import { type MergePlan, applyMerge, asRollback, planMerge } from "./merge.ts";
 import { DATA, type VolumeRecord } from "./record.ts";
 import { RENEWAL_LABEL, type StagedCopies } from "./staging.ts";
-import type { StoredVolume } from "./types.ts";
+import type { Renewal, Sharing, StoredVolume } from "./types.ts";
 import { mayHaveFilled } from "./unknown-origin.ts";
 
 const IMAGES_MAX = 10;
@@ -45,21 +45,6 @@ export interface Origin extends ImageDirectory {
   /** The container only tests whether its task could start, perhaps while the previous one runs. */
   readonly isTrial?: boolean | undefined;
   readonly renewal?: Renewal | undefined;
-}
-
-export interface Renewal {
-  /** TaskSpec.volume_renewal, or empty. */
-  readonly id: string;
-  readonly serviceId: string;
-  /** Task.renews_volumes. */
-  readonly isDue: boolean;
-}
-
-export interface Sharing {
-  /** Another container has the volume mounted. */
-  readonly isShared: boolean;
-  /** The name of one that will still run when the task starts. */
-  readonly blocker: string | undefined;
 }
 
 interface RefillDeps {

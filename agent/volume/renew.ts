@@ -11,9 +11,8 @@ import type { VolumeCatalog } from "./catalog.ts";
 import { exists, isEmpty } from "./content.ts";
 import { ORIGIN_LABEL } from "./image-files.ts";
 import { DATA, type VolumeRecord, createVolumeDir, readVolume } from "./record.ts";
-import type { Renewal, Sharing } from "./refill.ts";
 import { EARLIER, RENEWAL_LABEL, type StagedCopies } from "./staging.ts";
-import type { StoredVolume } from "./types.ts";
+import type { Renewal, Sharing, StoredVolume } from "./types.ts";
 
 interface Deps {
   readonly catalog: VolumeCatalog;

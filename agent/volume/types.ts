@@ -154,3 +154,19 @@ export interface VolumeStaging {
   /** A new path on the same disk. Whatever is left there is deleted when the daemon starts. */
   readonly temporary: () => string;
 }
+
+/** Which data a task expects in its kept anonymous volumes (renew.ts). */
+export interface Renewal {
+  /** TaskSpec.volume_renewal, or empty. */
+  readonly id: string;
+  readonly serviceId: string;
+  /** Task.renews_volumes. */
+  readonly isDue: boolean;
+}
+
+export interface Sharing {
+  /** Another container has the volume mounted. */
+  readonly isShared: boolean;
+  /** The name of one that will still run when the task starts. */
+  readonly blocker: string | undefined;
+}
