@@ -14,7 +14,7 @@ import { type Described, type Ended, type OperationSource, type Outcome, subject
 import { liveServices } from "../../persistence/store/lookups.ts";
 import { revisionsOf } from "../../persistence/store/revisions.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
-import { mayBeMigrating, migrationAdvice } from "../../../proto/model/task/slow-start.ts";
+import { mayBeMigrating } from "../../../proto/model/task/slow-start.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 
 export const updates: OperationSource = {
@@ -28,7 +28,7 @@ export const updates: OperationSource = {
       const waiting =
         slow === undefined
           ? `${isPaused(status) ? "a decision" : "its tasks"} (${noteOf(status.message, status.why).shown})`
-          : `task ${taskName(slow)} (${migrationAdvice(slow)})`;
+          : `a slow start or "tsswarm service rollback ${service.spec.name}": task ${taskName(slow)} may be migrating its data`;
       const described = isRequestedRollback(status) ? describedRollback(view, service) : describedUpdate(view, service);
       return { ...described, waiting, isPassive: isPaused(status) };
     }),

@@ -39,10 +39,10 @@ export function slowStartsOf(view: ReadTx, { id, state, why }: NormalizedDeploym
   });
 }
 
-/** What the deployment is waiting for. Viewers see it. */
+/** What the deployment is waiting for. Viewers see it. The command comes first, because a table cuts the text short. */
 export function slowStartText({ task }: SlowStart, { stack }: NormalizedDeployment): string {
-  const decide = `keep waiting with "tsswarm stack wait ${stack}", or interrupt it and roll back with "tsswarm stack cancel ${stack}"`;
-  return `task ${taskName(task)}, which may be migrating its data: ${decide}`;
+  const cause = `task ${taskName(task)} is still starting, and may be migrating its data`;
+  return `a slow start or "tsswarm stack cancel ${stack}": ${cause}; keep waiting with "tsswarm stack wait ${stack}"`;
 }
 
 /** The positions of the slow steps, and of the steps that they depend on, because a migration may be using those. */

@@ -86,8 +86,8 @@ for (const isUp of [true, false])
     project.wait(45);
     assert.deepEqual([project.deployment.state, project.task(task).desiredState], [DEPLOYING, TaskState.RUNNING]);
     const { view } = project.fake;
-    assert.match(deploys.running(view)[0]?.waiting ?? "", /shop_db\.1.*migrating.*stack wait shop.*stack cancel shop/);
-    assert.match(updates.running(view)[0]?.waiting ?? "", /shop_db\.1.*migrating.*service rollback shop_db/);
+    assert.match(deploys.running(view)[0]?.waiting ?? "", /stack cancel shop.*shop_db\.1.*migrating.*stack wait shop/);
+    assert.match(updates.running(view)[0]?.waiting ?? "", /service rollback shop_db.*shop_db\.1.*migrating/);
     project.fake.report(project.task(task), TaskState.RUNNING);
     assert.deepEqual([project.finish().state, project.image("web")], [COMPLETE, "web:1"]);
   });
