@@ -90,24 +90,23 @@ services:
     }
   });
 
-  for (const [index, command] of [DEPLOY, ["up", "-p"]].entries()) {
-    test(`${command[0]}: an automatic address is not one that a later service fixes`, async () => {
-      const [stack, subnet] = [`fixed${index}`, `10.213.${index}`];
-      const project = new Project(lab, stack, {
-        "compose.yml": `
-name: app
+  test("an automatic address is not one that a later service fixes", async () => {
+    const [stack, subnet] = ["fixed", "10.213.0"];
+    const project = new Project(lab, stack, {
+      "compose.yml": `
 services:
   resolver: { ${IMAGE}, networks: { inner: { ipv4_address: ${subnet}.200 } } }
   web: { ${IMAGE}, depends_on: [resolver], networks: [inner] }
   relay: { ${IMAGE}, depends_on: [web], networks: { inner: { ipv4_address: ${subnet}.201 } } }
 networks:
   inner: { ipam: { config: [{ subnet: ${subnet}.0/24 }] } }`,
-      });
-      await project.run(...command, stack);
-      const pages = await project.exec("web", `wget -qO- http://${subnet}.200/ http://${subnet}.201/`);
-      assert.deepEqual(pages.match(/(?<=^task: )\w+/gm), [`${stack}_resolver`, `${stack}_relay`]);
     });
+    await project.run("up");
+    const pages = await project.exec("web", `wget -qO- http://${subnet}.200/ http://${subnet}.201/`);
+    assert.deepEqual(pages.match(/(?<=^task: )\w+/gm), [`${stack}_resolver`, `${stack}_relay`]);
+  });
 
+  for (const [index, command] of [DEPLOY, ["up", "-p"]].entries()) {
     test(`${command[0]}: a setup job writes to the copy that the services use`, async () => {
       const project = new Project(lab, `job${index}`, {
         "compose.yml": `

@@ -115,10 +115,8 @@ function addConfig(stack: Command, context: Context): void {
       const source = { ...(await sourceOf(context, options)), interpolates: options.skipInterpolation !== true };
       const project = readProject(source);
       const { printProject } = await import("../../docker/compose/print.ts");
-      const { dialect, hints, losses, warnings } = project.reading;
-      // Compose warns about unset variables, but `docker stack config` does not.
-      for (const line of [...warnings.lines(), ...losses.lines(), ...(dialect === "compose" ? hints.lines() : [])])
-        warn(context, line);
+      const { losses, warnings } = project.reading;
+      for (const line of [...warnings.lines(), ...losses.lines()]) warn(context, line);
       print(context, printProject(project));
     });
 }

@@ -1,18 +1,19 @@
 // Loads Compose files as a project, without building specs. `docker stack` and Compose read the same lines differently,
-// and a file does not say which it was written for. So files that the rules of `docker stack` accept are read with
-// them, and all others with Compose's (decision 0040). `tsswarm up` applies only Compose's.
+// so the command chooses the rules: Compose's for `tsswarm up`, and otherwise those of `docker stack` (decision 0040).
 
 import { basename, dirname, resolve } from "node:path";
-import { type SwarmError, exhausted, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
+import { exhausted, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 import { checkStackSize } from "../../../proto/model/service/stack-size.ts";
 import { Losses } from "./losses.ts";
-import { Notes } from "./notes.ts";
+import { isNeedsUp, needsUp } from "./needs-up.ts";
+import { Notes, Obstacles } from "./notes.ts";
 import { errorAt, withLocation } from "./location.ts";
 import { type CombineContext, combineForCompose, combineForStack } from "./project/combine.ts";
 import { withEnvFiles } from "./project/environment.ts";
 import { checkProject, resolveResources } from "./project/references.ts";
 import { skippedVariables } from "./project/skipped-variables.ts";
 import { type Source, Sources } from "./project/sources.ts";
+import { firstDifference } from "./project/two-readings.ts";
 import { type Dialect, type Files, type ReadContext, type Variables, attempt, valuesMaxOf } from "./read-context.ts";
 import { member } from "./schema/field.ts";
 import { text } from "./schema/values.ts";
@@ -44,39 +45,43 @@ export interface Project {
 export function loadProject(request: LoadRequest): Project {
   if (request.paths.length === 0) throw errorAt(undefined, "Specify a Compose file (with --compose-file)");
   const sources = new Sources(request.files, request.cwd);
+  if (request.name !== undefined) checkServiceCount(filesOf(request).map(({ path }) => request.files.text(path)));
+  return request.isUp === true ? loadForCompose(request, sources) : loadForStack(request, sources);
+}
+
+function loadForCompose(request: LoadRequest, sources: Sources): Project {
   const files = filesOf(request);
-  if (request.name !== undefined) checkServiceCount(files.map(({ path }) => request.files.text(path)));
-  let stackError: SwarmError | undefined;
-  if (request.isUp !== true)
-    try {
-      const how = begin(request, sources, "stack");
-      return { model: resolveResources(combineForStack(files, how), { keepsUnused: true }), reading: how.reading };
-    } catch (error) {
-      if (!isSwarmError(error, "InvalidArgument", "NotFound")) throw error;
-      stackError = error;
-    }
   const how = begin(request, sources, "compose");
   try {
     const env = { COMPOSE_PROJECT_NAME: request.name ?? projectName(files, how), ...how.reading.env };
     const reading = { ...how.reading, env };
     const model = combineForCompose(files, { ...how, reading });
     attempt(reading, () => checkProject(model));
-    return { model: resolveResources(model, { keepsUnused: false }), reading };
+    return { model: resolveResources(model, reading), reading };
   } catch (error) {
     if (!isSwarmError(error)) throw error;
-    throw rewrap(error, [error.message, ...otherMistake(error, stackError), ...how.reading.losses.lines()].join("\n"));
+    throw rewrap(error, [error.message, ...how.reading.losses.lines()].join("\n"));
   }
 }
 
-/**
- * If a file for `docker stack` has a mistake, Compose's rules may fail earlier, at a line that is correct for `docker
- * stack`. So the first error is reported too, unless it is at the same line, or only says that a key needs Compose.
- */
-function otherMistake({ details, message }: SwarmError, stackError: SwarmError | undefined): readonly string[] {
-  if (stackError === undefined || stackError.details["dialect"] === "compose" || stackError.message === message)
-    return [];
-  const isSameLine = ["file", "line"].every((key) => stackError.details[key] === details[key]);
-  return isSameLine ? [] : [`The rules of "docker stack" reject the files too: ${stackError.message}`];
+function loadForStack(request: LoadRequest, sources: Sources): Project {
+  const how = begin(request, sources, "stack");
+  const { reading } = how;
+  const underCompose = (): Model => loadForCompose({ ...request, obstacles: undefined }, sources).model;
+  let model: Model;
+  try {
+    model = resolveResources(combineForStack(filesOf(request), how), reading);
+  } catch (error) {
+    if (!isSwarmError(error, "InvalidArgument", "NotFound") || isNeedsUp(error)) throw error;
+    if (new Obstacles().attempt(underCompose) !== undefined) throw needsUp(error);
+    throw rewrap(error, [error.message, ...reading.losses.lines()].join("\n"));
+  }
+  const { first } = reading.composeOnly;
+  const difference = first && firstDifference({ stack: model, compose: underCompose() }, reading);
+  if (first === undefined || difference === undefined) return { model, reading };
+  const sign = first.at === undefined ? first.path : `${first.path} (${first.at.file}:${first.at.line})`;
+  const problem = `${difference.path} has another meaning for Compose, and "docker stack" does not accept ${sign}`;
+  throw needsUp(errorAt(difference.at ?? first.at, problem));
 }
 
 /** The variables for interpolation. It reads no Compose file. */
@@ -120,6 +125,7 @@ function begin(request: LoadRequest, sources: Sources, dialect: Dialect): Combin
   const reading: ReadContext = {
     dialect,
     isUp,
+    composeOnly: {},
     isDeploy: request.name !== undefined,
     files,
     ...variables,

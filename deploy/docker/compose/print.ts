@@ -1,6 +1,6 @@
 // Prints a project like `docker stack config`: long forms, sorted names, and no empty, zero or false values unless they
-// differ from an absent key. In the Compose dialect, $ is printed as $$ so that the output can be read again, as
-// Compose does.
+// differ from an absent key. If `docker stack` would reject the files, there is no output of its own to match, so
+// every key is printed, and $ as $$ so that the output can be read again.
 
 import { Scalar, stringify } from "yaml";
 import { isObject } from "../../../proto/base/json.ts";
@@ -54,7 +54,7 @@ function inOrder(mapping: object, keys: readonly string[]): object {
 }
 
 function printable(value: unknown, path: string, reading: ReadContext): unknown {
-  const isCompose = reading.dialect === "compose";
+  const isCompose = reading.dialect === "compose" || reading.composeOnly.first !== undefined;
   if (typeof value === "string") return asText(isCompose && reading.interpolates ? value.split("$").join("$$") : value);
   if (Array.isArray(value)) return value.map((item) => printable(item, path, reading));
   if (!isObject(value)) return value;

@@ -40,16 +40,21 @@ export function valuesMaxOf({ isPasted = false }: Files): number {
   return isPasted ? VALUES_MAX / 10 : VALUES_MAX;
 }
 
-/**
- * "stack" applies the rules of `docker stack` to files that it accepts. "compose" applies those of current Compose to
- * the rest.
- */
+export interface Setting {
+  /** Such as "services.web.ports". */
+  readonly path: string;
+  readonly at: SourceLocation | undefined;
+}
+
+/** "stack" has the rules of `docker stack`, and "compose" those of current Compose. */
 export type Dialect = "stack" | "compose";
 
 export interface ReadContext {
   readonly dialect: Dialect;
   /** `tsswarm up`, which adapts a file for one host to a cluster. The dialect is then "compose". */
   readonly isUp: boolean;
+  /** The first setting that `docker stack` would reject. */
+  readonly composeOnly: { first?: Setting };
   /** The services are to be deployed, so the cluster's limits apply. */
   readonly isDeploy: boolean;
   readonly files: Files;

@@ -43,6 +43,7 @@ export type Service = Mapping<
       /** Under `up`, the service runs its `image` although it has `build`. */
       skipsBuild: boolean;
       pull_policy: unknown;
+      pre_start: unknown;
       provider: unknown;
       container_name: string;
       hostname: string;
@@ -55,7 +56,7 @@ export type Service = Mapping<
       ipc: string;
       command: Texts | null;
       entrypoint: Texts | null;
-      /** A list in the stack dialect, a mapping in the Compose dialect. */
+      /** The Compose dialect turns a list into a mapping. */
       depends_on: Texts | Named<Dependency>;
       deploy: Deploy;
       /** Null is a name without a value. */

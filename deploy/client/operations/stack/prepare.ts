@@ -9,8 +9,6 @@ import {
 } from "../../../../proto/model/objects.ts";
 import { missingVolumes } from "../../../../proto/rpc/missing-volumes.ts";
 import type { ServiceBuild } from "../../../docker/compose/stack/builds.ts";
-import { withRequiredSources } from "../../../docker/compose/stack/relative-binds.ts";
-import { relativeBinds } from "../../../docker/compose/up/binds.ts";
 import { checkRequests } from "../../compatibility.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { type ImageKept, type Pinned, UNPINNED } from "../service/images.ts";
@@ -21,7 +19,6 @@ import { consentedBuilds } from "./build-consent.ts";
 import { deployedServices } from "./deployed.ts";
 import type { ExpiryOptions } from "./expiry.ts";
 import { externalVolumesOf, volumeListOf } from "./external-volumes.ts";
-import { hasFiles } from "./has-files.ts";
 import { type StackSource, loadStack, readProject } from "./load.ts";
 import { storedSourceOf } from "./stored-source.ts";
 
@@ -66,12 +63,10 @@ export async function prepareStack(
   const { services = {} } = project.model;
   const mounted = Object.values(services).flatMap(({ volumes = [] }) => volumes.map(({ source }) => source));
   const external = externalVolumesOf(project.model).filter(({ key }) => mounted.includes(key));
-  const current =
-    relativeBinds(services).length + external.length > 0 ? await deployedServices(client, request.name) : [];
+  const current = external.length > 0 ? await deployedServices(client, request.name) : [];
   for (const { at, message } of await missingVolumes(volumeListOf(client), external, current))
     project.reading.losses.add(at, { setting: "external", message });
-  const model = withRequiredSources(project.model, { deployed: current, hasFiles });
-  const loaded = loadStack({ ...request, build: request.build !== undefined }, onProgress, { ...project, model });
+  const loaded = loadStack({ ...request, build: request.build !== undefined }, onProgress, project);
   const { keptImages } = loaded;
   const stack = await allowedStack(client, loaded);
   if (loaded.builds.length > 0) await checkRequests(client, "deployStack", [{ part: stack }]);

@@ -1,12 +1,32 @@
 // Deploys a stack again from its stored files, without the directory and the shell that it was deployed from.
 
+import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { decodeLeniently } from "../../../../proto/base/text-file.ts";
 import type { StoredSource } from "../../../../proto/gen/stack-versions.ts";
-import type { StackText } from "./load.ts";
+import { isNeedsUp } from "../../../docker/compose/needs-up.ts";
+import { type StackText, readProject } from "./load.ts";
 import type { StackOptions } from "./prepare.ts";
 
 export function textsOf({ files }: StoredSource): readonly StackText[] {
   return files.map(({ data, name }) => ({ name, text: decodeLeniently(data) }));
+}
+
+/**
+ * Whether the stored files need the rules of `up`. `stack deploy` of 0.4.0 read some files with Compose's rules, and
+ * they must keep that meaning.
+ */
+export function isForUp(source: StoredSource, variables: StackOptions["variables"]): boolean {
+  if (source.up) return true;
+  // Without their values, the files cannot be read as they were, and the deploy asks for them.
+  if (source.variables.some(({ isSet, name }) => isSet && variables?.[name] === undefined)) return false;
+  try {
+    readProject({ basedOn: source, texts: textsOf(source), profiles: source.profiles, variables });
+    return false;
+  } catch (error) {
+    // The deploy reports any other error, unless an edit has corrected it.
+    if (!isSwarmError(error)) throw error;
+    return isNeedsUp(error);
+  }
 }
 
 /** Part of a request for `deployStack`. It lacks `allow` and `prune`, which need the consent of whoever deploys. */

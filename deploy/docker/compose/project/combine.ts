@@ -40,14 +40,28 @@ interface ExtendsContext {
 
 const CHAIN_MAX = 64;
 
-export function combineForStack(files: readonly Source[], { sources, reading }: CombineContext): Model {
+export function combineForStack(files: readonly Source[], { profiles, reading, sources }: CombineContext): Model {
   const models = files
     .flatMap((file) => sources.roots(file, reading))
-    .map((root): Model => ({ version: LATEST_VERSION, ...resolveEnvironments(readModel(root), reading) }));
-  return models.reduce((base, over) => {
-    if (base.version !== over.version) throw errorAt(locationOf(over, "version"), "the files have different versions");
-    return mergeModels({ base, over }, "stack");
+    .map((root): Model => ({ version: LATEST_VERSION, ...readModel(root) }));
+  const other = models.find(({ version }) => version !== models[0]?.version);
+  if (other !== undefined) reading.composeOnly.first ??= { path: "version", at: locationOf(other, "version") };
+  const merged = (all: readonly Model[]): Model => all.reduce((base, over) => mergeModels({ base, over }, "stack"));
+  const hasProfiles = models.some(({ services = {} }) => Object.values(services).some((each) => "profiles" in each));
+  const inactive = mapNamed(hasProfiles ? merged(models).services : {}, (each) =>
+    isEnabled(each, profiles) ? undefined : each,
+  );
+  reading.losses.forget(Object.keys(inactive));
+  // The env files of disabled services need not exist.
+  const resolved = models.map((model) => {
+    const services = mapNamed(model.services, (each, key) => (Object.hasOwn(inactive, key) ? undefined : each));
+    return resolveEnvironments({ ...model, services }, reading);
   });
+  return { ...merged(resolved), [INACTIVE]: inactive };
+}
+
+function isEnabled({ profiles: own = [] }: Service, profiles: readonly string[]): boolean {
+  return own.length === 0 || [...own, "*"].some((profile) => profiles.includes(profile));
 }
 
 export function combineForCompose(files: readonly Source[], how: CombineContext): Model {
@@ -66,9 +80,8 @@ export function combineForCompose(files: readonly Source[], how: CombineContext)
     return {};
   }
   const merged = models.reduce((base, over) => mergeModels({ base, over }, "compose"));
-  const model = reading.isUp ? { ...merged, services: mapNamed(merged.services, withUniqueMounts) } : merged;
-  const isOn = ({ profiles: own = [] }: Service): boolean =>
-    own.length === 0 || [...own, "*"].some((profile) => profiles.includes(profile));
+  const model = { ...merged, services: mapNamed(merged.services, withUniqueMounts) };
+  const isOn = (service: Service): boolean => isEnabled(service, profiles);
   // The env files of disabled services need not exist. An including file may still enable those services.
   const on = resolveEnvironments(
     { ...model, services: mapNamed(model.services, (each) => (isOn(each) ? each : undefined)) },

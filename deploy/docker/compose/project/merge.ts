@@ -4,6 +4,7 @@
 import { isObject } from "../../../../proto/base/json.ts";
 import { type Named, ORIGIN, own, sortedBy } from "../location.ts";
 import type { Dialect } from "../read-context.ts";
+import { dependenciesOf } from "../schema/model.ts";
 import { routeKey } from "../schema/routes.ts";
 import type { Model, Port, Route, Service, ServiceMount } from "../types.ts";
 
@@ -63,6 +64,11 @@ const RULES: Readonly<Record<Dialect, Readonly<Record<string, Rule>>>> = {
     "volumes.*": replaced,
     "secrets.*": replaced,
     "configs.*": replaced,
+    "services.*.depends_on": (pair: Pair<Service["depends_on"]>, where) => {
+      if (!isObject(pair.base) && !isObject(pair.over)) return mergePlainly(pair, where);
+      const [base, over] = [pair.base, pair.over].map((depends_on) => dependenciesOf({ depends_on }));
+      return mergePlainly({ base, over }, where);
+    },
     "services.*.networks.*.aliases": replaced,
     "services.*.labels.*": replaced,
     "services.*.build.labels.*": replaced,

@@ -4,10 +4,12 @@
 import { directoryOfKey } from "../../../../proto/model/volume/project-volumes.ts";
 import { Obstacles } from "../notes.ts";
 import { type Named, type SourceLocation, mapNamed, own, locationOf } from "../location.ts";
+import type { ReadContext } from "../read-context.ts";
 import { dependenciesOf, networksOf } from "../schema/model.ts";
 import { routeFiles } from "../schema/routes.ts";
 import { secretEnvOf } from "../schema/x-tsswarm.ts";
-import type { Model, Resource, Service } from "../types.ts";
+import { type FileObject, INACTIVE, type Model, type Resource, type Service } from "../types.ts";
+import { earlierInput } from "../usage.ts";
 
 type Kind = "network" | "volume" | "secret" | "config";
 
@@ -80,16 +82,26 @@ export function checkProject(model: Model): void {
 }
 
 /** An external resource without a name is named after its key. */
-export function resolveResources(model: Model, { keepsUnused }: { readonly keepsUnused: boolean }): Model {
-  const used = new Set(
-    Object.values(model.services ?? {})
-      .flatMap((service) => [...referencesOf(service), ...referencesOf({ secrets: service.build?.secrets })])
-      .map(({ kind, key }) => `${kind} ${key}`),
-  );
+export function resolveResources(model: Model, reading: ReadContext): Model {
+  const usedBy = (services: Named<Service> = {}): ReadonlySet<string> =>
+    new Set(
+      Object.values(services)
+        .flatMap((service) => [...referencesOf(service), ...referencesOf({ secrets: service.build?.secrets })])
+        .map(({ kind, key }) => `${kind} ${key}`),
+    );
+  const [used, ofDisabled] = [usedBy(model.services), usedBy(model[INACTIVE])];
+  // A stored version has no content for an unused secret or config that its deploy skipped.
+  const wasSkipped = (kind: Kind, key: string): boolean =>
+    (kind === "secret" || kind === "config") &&
+    reading.files.basedOn !== undefined &&
+    own<FileObject>(model[`${kind}s`], key)?.content === undefined &&
+    earlierInput(reading, kind, key) === undefined;
+  const keepsUnused = (kind: Kind, key: string): boolean =>
+    reading.dialect === "stack" && !ofDisabled.has(`${kind} ${key}`) && !wasSkipped(kind, key);
   const settled = <T extends Resource>(kind: Kind, all: Named<T> | undefined): Named<T> =>
     mapNamed(all, (each, key) => {
       const isDirectory = kind === "volume" && directoryOfKey(key) !== undefined;
-      if (!keepsUnused && !isDirectory && !used.has(`${kind} ${key}`)) return undefined;
+      if (!isDirectory && !used.has(`${kind} ${key}`) && !keepsUnused(kind, key)) return undefined;
       return each.external === true && (each.name ?? "") === "" ? { ...each, name: key } : each;
     });
   return {

@@ -1,9 +1,10 @@
 // The building blocks of the schema. A reader checks one node of the tree and returns its value in the long form.
 // Errors use Docker's wording, prefixed with the file and the line.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
-import { type Named, ORIGIN, type Origin, type Located, own, errorAt, withLocation, setOwn } from "../location.ts";
+import type { SwarmError } from "../../../../proto/base/errors.ts";
+import { type Named, ORIGIN, type Origin, type Located, own, errorAt, setOwn } from "../location.ts";
 import { CHARACTERS_PER_VALUE, type ReadContext, readEach } from "../read-context.ts";
+import { needsUp } from "../needs-up.ts";
 import type { Node } from "../text/tree.ts";
 import type { Mapping } from "../types.ts";
 
@@ -26,19 +27,23 @@ export function fieldError(field: Field, words: string): SwarmError {
   return errorAt(field.node.at, `${pathOf(field)} ${words}`);
 }
 
-/**
- * Rejects input that `docker stack` does not accept. Users never see this error: the files are read again in the
- * Compose dialect.
- */
-export function requireCompose(field: Field): void {
-  if (field.reading.dialect !== "stack") return;
-  const message = withLocation(field.node.at, `${pathOf(field)} requires the Compose dialect`);
-  throw new SwarmError("InvalidArgument", message, { details: { dialect: "compose" } });
+/** Records input that `docker stack` rejects and that can be applied under its rules. */
+export function noteComposeOnly(field: Field): void {
+  field.reading.composeOnly.first ??= { path: pathOf(field), at: field.node.at };
+}
+
+/** For keys that bring Compose's way of merging or parsing with them. */
+export function upOnly<T>(read: Reader<T>): Reader<T> {
+  return (field) => {
+    if (field.reading.dialect === "stack")
+      throw needsUp(errorAt(field.node.at, `${pathOf(field)} is not part of Docker's stack format`));
+    return read(field);
+  };
 }
 
 export function composeOnly<T>(read: Reader<T>): Reader<T> {
   return (field) => {
-    requireCompose(field);
+    noteComposeOnly(field);
     return read(field);
   };
 }
@@ -123,7 +128,7 @@ export function extension<T>(read: Reader<T>): Reader<T> {
 /** A mapping with the keys of `shape`, in that order. `other` reads any other key. */
 export function fields<S extends Shape>(
   shape: S,
-  other: Reader<unknown> = extension(requireCompose),
+  other: Reader<unknown> = extension(noteComposeOnly),
 ): Reader<Fields<S>> {
   const read = named((entry, key) => (own(shape, key) ?? other)(entry));
   const order = Object.keys(shape);

@@ -3,7 +3,7 @@
 import { isObject } from "../../../../proto/base/json.ts";
 import { type Named, errorAt } from "../location.ts";
 import type { Dependency, Model, Service } from "../types.ts";
-import { type Field, composeOnly, extension, fields, list, named, objects } from "./field.ts";
+import { type Field, composeOnly, extension, fields, list, named, objects, upOnly } from "./field.ts";
 import { config, network, secret, volume } from "./resources.ts";
 import { shortFor } from "./service-forms.ts";
 import { service } from "./service.ts";
@@ -16,7 +16,7 @@ const top = fields(
   {
     version,
     name: composeOnly(text),
-    include: composeOnly(list(include)),
+    include: upOnly(list(include)),
     services: objects(service),
     networks: named(network),
     volumes: objects(volume),

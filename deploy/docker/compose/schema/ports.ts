@@ -6,7 +6,7 @@ import { asWarning } from "../../../../proto/base/warning.ts";
 import { expandPortRange } from "../../../../proto/parse/port-range.ts";
 import { sortedBy } from "../location.ts";
 import type { Port } from "../types.ts";
-import { type Field, composeOnly, fields, list, requireCompose, located, fieldError } from "./field.ts";
+import { type Field, composeOnly, fields, list, noteComposeOnly, located, fieldError } from "./field.ts";
 import { count, text, word } from "./values.ts";
 
 const longPort = fields({
@@ -31,7 +31,7 @@ export function ports(field: Field): readonly Port[] {
 function published(field: Field): number | string {
   const value = field.node.kind === "string" ? text(field) : "0";
   if (value !== "" && !/^\d+-\d+$/.test(value)) return count(field);
-  requireCompose(field);
+  noteComposeOnly(field);
   return value === "" ? 0 : value;
 }
 

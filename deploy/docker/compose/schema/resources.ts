@@ -126,7 +126,8 @@ function withFile(read: Reader<FileObject>): Reader<FileObject> {
     if (found.external === true) return found;
     if (driver !== "" && file !== undefined) throw fieldError(field, "driver and file conflict; only use one");
     if (file !== undefined) return { ...found, file: absolutePath(file, field.reading) };
-    return driver === "" && field.reading.dialect === "stack" ? { ...found, file: field.reading.directory } : found;
+    const lacksSource = driver === "" && (found.content ?? found.environment) === undefined;
+    return lacksSource && field.reading.dialect === "stack" ? { ...found, file: field.reading.directory } : found;
   };
 }
 

@@ -13,7 +13,7 @@ import {
   fields,
   list,
   named,
-  requireCompose,
+  noteComposeOnly,
   objects,
   oneOrList,
   pathOf,
@@ -74,7 +74,7 @@ const longEnvFile = shortFor("path", fields({ path: text, required: flag, format
 
 export function envFile(field: Field): EnvFile {
   const { node, reading } = field;
-  if (node.kind === "mapping") requireCompose(field);
+  if (node.kind === "mapping") noteComposeOnly(field);
   const entry = longEnvFile(field);
   const { path } = entry;
   if (path === undefined) throw fieldError(field, "path is required");
@@ -91,7 +91,8 @@ const dependency = fields({
 });
 
 export function dependsOn(field: Field): readonly string[] | Named<Dependency> {
-  if (field.reading.dialect === "stack") return texts(field);
+  if (field.reading.dialect === "stack" && field.node.kind === "list") return texts(field);
+  noteComposeOnly(field);
   const usual = located(field, { condition: "service_started", required: true } as const);
   if (field.node.kind === "list") return listed(field, (name) => [name, usual]);
   return objects((entry) => ({ ...usual, ...dependency(entry) }))(field);

@@ -4,7 +4,18 @@
 import type { Service } from "../types.ts";
 import { build } from "./build.ts";
 import { deploy } from "./deploy.ts";
-import { type Field, type Reader, composeOnly, extension, fields, list, named, oneOrList, orNull } from "./field.ts";
+import {
+  type Field,
+  type Reader,
+  composeOnly,
+  extension,
+  fields,
+  list,
+  named,
+  oneOrList,
+  orNull,
+  upOnly,
+} from "./field.ts";
 import { mount } from "./mounts.ts";
 import { ports } from "./ports.ts";
 import {
@@ -106,9 +117,9 @@ const KEYS = {
   "x-tsswarm": orNull(xTsswarm),
   cpus: composeOnly(quantity),
   dns_opt: composeOnly(texts),
-  extends: composeOnly(shortFor("service", fields({ service: text, file: text }))),
+  extends: upOnly(shortFor("service", fields({ service: text, file: text }))),
   group_add: composeOnly(list(word)),
-  label_file: composeOnly(oneOrList(envFile)),
+  label_file: upOnly(oneOrList(envFile)),
   mem_limit: composeOnly(size(word)),
   mem_reservation: composeOnly(size(word)),
   mem_swappiness: composeOnly(count),

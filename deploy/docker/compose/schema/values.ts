@@ -1,5 +1,5 @@
 // Readers for scalars and simple collections. Variables are interpolated here, when a string value is read, so keys are
-// never interpolated. Forms that only Compose accepts ("3" for a number, true for a label) call `requireCompose`.
+// never interpolated. Forms that only Compose accepts ("3" for a number, true for a label) call `noteComposeOnly`.
 
 import { durationNs, parseBytes } from "../../../../proto/base/units.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
@@ -14,7 +14,7 @@ import {
   extension,
   list,
   named,
-  requireCompose,
+  noteComposeOnly,
   oneOrList,
   pathOf,
   fieldError,
@@ -35,6 +35,7 @@ function interpolated(field: Field, written: string): string {
   return withErrorContext(field.node.at, `error while interpolating ${pathOf(field)}`, () =>
     interpolate(written, {
       dialect,
+      onAlternative: () => noteComposeOnly(field),
       lookUp: (name) => variableAt(field.node.at, name, field.reading),
       missing: (name) => {
         if (mustBeGiven(field.reading, name)) throw errorAt(undefined, notGiven(name));
@@ -65,7 +66,7 @@ export function word(field: Field): string {
 /** A number that `docker stack` accepts only in quotes. */
 export function quantity(field: Field): string {
   if (field.node.kind !== "number") return text(field);
-  requireCompose(field);
+  noteComposeOnly(field);
   return field.node.text;
 }
 
@@ -73,7 +74,7 @@ export function quantity(field: Field): string {
 function scalarText(field: Field): string {
   const { node } = field;
   if (node.kind !== "string") return "text" in node ? node.text : "";
-  if (!node.text.includes("$")) requireCompose(field);
+  if (!node.text.includes("$")) noteComposeOnly(field);
   return text(field);
 }
 
@@ -106,9 +107,11 @@ export function count(field: Field): number {
   return value;
 }
 
-/** Permission bits. In a string, Compose reads them as octal and `docker stack` as decimal. */
+/** Permission bits. A string is octal, except that `docker stack` reads one with a variable as decimal. */
 export function fileMode(field: Field): number {
-  if (field.node.kind !== "string" || field.reading.dialect === "stack") return count(field);
+  const { node, reading } = field;
+  if (node.kind !== "string" || (reading.dialect === "stack" && node.text.includes("$"))) return count(field);
+  noteComposeOnly(field);
   const value = text(field);
   if (!/^(0o)?[0-7]{1,6}$/.test(value)) throw typeError(field, { kind: "an octal number such as 0440", value });
   return Number.parseInt(value.replace("o", ""), 8);
@@ -119,7 +122,7 @@ export function duration(field: Field): string {
   const ns = durationNs(value, "compose");
   if (ns === undefined)
     throw fieldError(field, "Does not match format 'duration': use a value such as 10s, 1m30s or 500ms");
-  if (/[dw]/.test(value)) requireCompose(field);
+  if (/[dw]/.test(value)) noteComposeOnly(field);
   return printNs(ns);
 }
 
@@ -128,7 +131,7 @@ export function size(read: Reader<string>): Reader<string> {
   return (field) => {
     const value = read(field);
     if (value !== "-1") return String(withErrorContext(field.node.at, pathOf(field), () => parseBytes(value)));
-    requireCompose(field);
+    noteComposeOnly(field);
     return value;
   };
 }
@@ -147,7 +150,7 @@ export function unique<T>(read: Reader<readonly T[]>): Reader<readonly T[]> {
   return (field) => {
     const all = read(field);
     const once = [...new Set(all)];
-    if (once.length < all.length) requireCompose(field);
+    if (once.length < all.length) noteComposeOnly(field);
     return once;
   };
 }
@@ -167,7 +170,7 @@ export function listed<T>(field: Field, entryOf: (text: string) => readonly [str
     setOwn(values, key, value);
     return replaced.size > 0 && replaced.has(JSON.stringify([key, value]));
   })(field);
-  if (isDuplicate.includes(true)) requireCompose(field);
+  if (isDuplicate.includes(true)) noteComposeOnly(field);
   return values;
 }
 
@@ -175,7 +178,7 @@ const variablesByName = named((field): string | null => {
   const { node } = field;
   if (!("text" in node)) throw fieldError(field, "must be a string, number, boolean or null");
   if (node.kind !== "boolean") return node.kind === "null" ? null : word(field);
-  requireCompose(field);
+  noteComposeOnly(field);
   return node.text;
 });
 

@@ -1,9 +1,9 @@
 // Handles the `version` key. No version is rejected. `docker stack` rejects versions other than 3.x and keys newer than
-// the file's version, so such a file was written for Compose and is read in that dialect.
+// the file's version, so such a file was written for Compose.
 
 import type { Node } from "../text/tree.ts";
 import type { Model } from "../types.ts";
-import { type Field, requireCompose } from "./field.ts";
+import { type Field, noteComposeOnly } from "./field.ts";
 import { text } from "./values.ts";
 
 /** The newest version that `docker stack` supports, and the default. */
@@ -43,23 +43,26 @@ const NEW_KEYS: Readonly<Record<number, readonly string[]>> = {
 export function version(field: Field): string {
   const written = text(field);
   if (written === "" || written === "3") return LATEST_VERSION;
-  if (!/^3\.(\d|1[0-3])$/.test(written)) requireCompose(field);
+  if (!/^3\.(\d|1[0-3])$/.test(written)) noteComposeOnly(field);
   return written;
 }
 
-/** Requires the Compose dialect if the file uses keys that are newer than its version. */
+/** Notes the first key that is newer than the file's version. */
 export function checkVersionKeys(field: Field, model: Model): void {
   const minor = Number((model.version ?? LATEST_VERSION).slice("3.".length));
   const newer = Object.entries(NEW_KEYS).flatMap(([since, paths]) => (Number(since) > minor ? paths : []));
-  if (newer.some((path) => has(field.node, path.split(".")))) requireCompose(field);
+  for (const path of newer) noteAt(field, path.split("."));
 }
 
-function has(node: Node, [step, ...rest]: readonly string[]): boolean {
-  if (step === undefined) return true;
-  if (node.kind === "list") return step === "*" && node.items.some((item) => has(item, rest));
-  if (node.kind !== "mapping") return false;
-  // Adding x-pre-deploy or x-tsswarm must not change the file's dialect.
+function noteAt(field: Field, [step, ...rest]: readonly string[]): void {
+  if (step === undefined) noteComposeOnly(field);
+  const { node, path, reading } = field;
+  if (step === undefined || reading.composeOnly.first !== undefined) return;
+  const children: Iterable<readonly [string | number, Node]> =
+    node.kind === "list" ? node.items.entries() : node.kind === "mapping" ? node.entries : [];
+  // x-pre-deploy and x-tsswarm are no sign of Compose.
   const fits = (key: string): boolean =>
     step === "x-" ? /^x-(?!(pre-deploy|tsswarm)$)/.test(key) : step === "*" || key === step;
-  return [...node.entries].some(([key, value]) => fits(key) && has(value, rest));
+  for (const [key, child] of children)
+    if (fits(String(key))) noteAt({ node: child, path: [...path, String(key)], reading }, rest);
 }

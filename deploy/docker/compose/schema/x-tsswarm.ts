@@ -8,7 +8,7 @@ import { typeOf } from "../../../../proto/fields/values.ts";
 import { AUTOSCALE_KEYS } from "../../../../proto/fields/autoscale.ts";
 import { type Named, withErrorContext } from "../location.ts";
 import type { Extension, ExtensionScalar, Service } from "../types.ts";
-import { type Field, type Reader, fields, named, requireCompose, oneOrList, pathOf, fieldError } from "./field.ts";
+import { type Field, type Reader, fields, named, noteComposeOnly, oneOrList, pathOf, fieldError } from "./field.ts";
 import { routes } from "./routes.ts";
 import { text } from "./values.ts";
 
@@ -91,7 +91,7 @@ function unknownKey(field: Field): void {
   const key = field.path.at(-1) ?? "";
   // Compose allows extensions in every mapping.
   if (key.startsWith("x-")) {
-    requireCompose(field);
+    noteComposeOnly(field);
     return;
   }
   const underscored = key.replaceAll("-", "_");

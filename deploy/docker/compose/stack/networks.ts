@@ -133,7 +133,7 @@ function networkOfMode(service: Service, scope: StackScope): string | undefined 
       `network_mode ${mode} is not supported: use "tsswarm up", or remove it to give the service its own addresses and external access`,
     );
   (["bridge", "default"].includes(mode) ? warnIgnored : loseIgnored)(scope, service, {
-    network_mode: "use networks, with the external network host for the node's own network",
+    network_mode: `use networks, with the external network host for the node's own network, or "tsswarm up"`,
   });
   return undefined;
 }

@@ -2,6 +2,7 @@
 // of other stacks or contain cycles. In that dialect such entries are dropped with a warning. The services of a cycle
 // may need each other, so they start together.
 
+import { isObject } from "../../../../proto/base/json.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
 import { type StackDependency, StackDependency_Condition as Condition } from "../../../../proto/gen/stacks.ts";
 import { own, locationOf, errorAt } from "../location.ts";
@@ -28,7 +29,7 @@ export function awaitedServices({ services = {} }: Model): ReadonlySet<string> {
   );
 }
 
-/** The dependencies by service key. Throws InvalidArgument for a cycle in the Compose dialect. */
+/** The dependencies by service key. Throws InvalidArgument for a cycle in the mapping form, which only Compose has. */
 export function dependencies(scope: StackScope): ReadonlyMap<string, readonly StackDependency[]> {
   const { services = {} } = scope.model;
   const found = new Map<string, readonly StackDependency[]>();
@@ -57,7 +58,7 @@ export function dependencies(scope: StackScope): ReadonlyMap<string, readonly St
       }
       if (chain.includes(other)) {
         const circle = `cycle detected: ${[...chain.slice(chain.indexOf(other)), other].join(" -> ")}`;
-        if (scope.reading.dialect === "compose") throw errorAt(at, `depends_on ${circle}`);
+        if (isObject(service.depends_on)) throw errorAt(at, `depends_on ${circle}`);
         scope.notes.add(at, asWarning("dependency-ignored", `depends_on ${circle}; these services start together`));
       } else follow(other, [...chain, other]);
       const back = placeIn(chain, other);

@@ -28,7 +28,6 @@ const LOST: Readonly<Record<string, string>> = {
   mac_address: NOT_FOR_SERVICES,
   models: NOT_FOR_SERVICES,
   post_start: HOOK,
-  pre_start: HOOK,
   pre_stop: HOOK,
   provider: NOT_FOR_SERVICES,
   storage_opt: 'tasks get the size limit of their node; set "storage-opts" in its daemon.json',
@@ -76,6 +75,11 @@ export function warnUnsupported(service: Service, scope: StackScope): void {
     scope.obstacles.add(
       locationOf(service, "volumes_from"),
       'volumes_from is not supported: use "tsswarm up", or list the volumes in both services',
+    );
+  if (isSet(service.pre_start))
+    scope.obstacles.add(
+      locationOf(service, "pre_start"),
+      "pre_start is not supported, and the service must not start without it: make each step a service, and list it in depends_on with the condition service_completed_successfully",
     );
   if (!PLAIN_RUNTIME.test(runtime))
     scope.obstacles.add(

@@ -9,6 +9,8 @@ export interface InterpolationScope {
   lookUp(name: string): string | undefined;
   /** Called for a variable with no value and no default, which becomes an empty string. */
   missing(name: string): void;
+  /** Called for ${V:+other}, which `docker stack` rejects. */
+  onAlternative?(): void;
 }
 
 const NESTING_MAX = 32;
@@ -49,12 +51,15 @@ function expand(
     return { value: value ?? "", end };
   }
   const close = closing(text, end, scope.dialect);
-  if (close < 0 || (isStack && operator.endsWith("+"))) throw malformed(at);
+  if (close < 0) throw malformed(at);
+  const isAlternative = operator.endsWith("+");
+  if (isAlternative) scope.onAlternative?.();
   const written = text.slice(end, close);
   // `docker stack` treats a default as plain text, and files rely on that for unescaped password hashes.
-  const word = (): string => (isStack && !written.includes("${") ? written : interpolate(written, scope, depth + 1));
+  const isPlain = isStack && !isAlternative && !written.includes("${");
+  const word = (): string => (isPlain ? written : interpolate(written, scope, depth + 1));
   const given = value === "" && operator.startsWith(":") ? undefined : value;
-  if (operator.endsWith("+")) return { value: given === undefined ? "" : word(), end: close + 1 };
+  if (isAlternative) return { value: given === undefined ? "" : word(), end: close + 1 };
   if (operator.endsWith("?") && given === undefined)
     throw invalid(`required variable ${name} is missing a value${written === "" ? "" : `: ${word()}`}`);
   return { value: given ?? word(), end: close + 1 };

@@ -17,6 +17,7 @@ import { hasTooManyValues } from "../../../../proto/base/value-limit.ts";
 import { seccompSetting } from "../../../../proto/model/task/seccomp.ts";
 import { readIgnoreFile } from "../../../../proto/parse/dockerignore.ts";
 import { runCommand } from "../../../support/cli/run-command.ts";
+import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "tsswarm-limits-"));
 after(() => rmSync(dir, { recursive: true }));
@@ -83,7 +84,7 @@ test("a file over the limit of its content is named before anything is sent", as
     [`service create --env-file ${saved("big-one.env", `A=${text(64)}`)} a`, "64KiB"],
     [`service create --security-opt seccomp=${profile} a`, "128KiB"],
     [deploy("1.yml", { env_file: env }), "128KiB"],
-    [deploy("2.yml", { label_file: env }), "128KiB"],
+    [`up -p s -f ${saved("2.yml", JSON.stringify({ services: { a: { image: "a", label_file: env } } }))}`, "128KiB"],
     [deploy("3.yml", { secrets: ["a"] }, { secrets: { a: { file: big(500) } } }), "500KiB"],
     [deploy("4.yml", { configs: ["a"] }, { configs: { a: { file: big(1_000) } } }), "1000KiB"],
     [`build -f ${big(2_048)} ${dir}`, "2MiB"],
@@ -93,7 +94,9 @@ test("a file over the limit of its content is named before anything is sent", as
     [`volume destination add --passphrase-file ${big(0)} --secret-access-key-file ${big(1)} a s3://bucket`, "1KiB"],
     [`volume destination add --passphrase-file ${big(0)} --ssh-key-file ${big(16)} a sftp://a@localhost/a`, "16KiB"],
   ] as const) {
-    const { err } = await runCommand(line.split(" "), { control: {} });
+    // `up` reads from the cluster first, to list every obstacle.
+    const control = line.startsWith("up") ? new StackCluster().client : {};
+    const { err } = await runCommand(line.split(" "), { control });
     assert.match(
       err,
       new RegExp(`/(big\\S+|.dockerignore) is too large: the limit for .* is ${limit}`),

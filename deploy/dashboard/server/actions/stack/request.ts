@@ -6,8 +6,9 @@ import { ALLOWANCES, type Privilege } from "../../../../../proto/model/service/p
 import { splitVariable } from "../../../../../proto/model/service/spec-diff.ts";
 import type { OperationClient } from "../../../../client/operation.ts";
 import type { StackDeployRequest } from "../../../../client/operations/stack/deploy.ts";
-import { redeployOf } from "../../../../client/operations/stack/redeploy.ts";
+import { isForUp, redeployOf } from "../../../../client/operations/stack/redeploy.ts";
 import { stackVersions } from "../../../../client/operations/stack/versions.ts";
+import { Obstacles } from "../../../../docker/compose/notes.ts";
 import { type DeployAction, STACK_FILE_BYTES_MAX, UNNAMED } from "../../../api/stack-files.ts";
 import type { CliCommand } from "../command.ts";
 import { type Fields, VALUE_BYTES_MAX, fieldsOf, list, malformed, text } from "../fields.ts";
@@ -48,7 +49,9 @@ export async function withBase(client: OperationClient, action: DeployAction): P
   const { source } = await stackVersions(client, { name: action.stack, version: action.version });
   if (source === undefined)
     throw notFound(`version ${action.version} of stack ${action.stack} is no longer stored: deploy with the CLI`);
-  return { ...action, base: { ...source, files: [] } };
+  // `requestOf` reports an invalid line.
+  const variables = new Obstacles().attempt(() => variablesIn(action.variables));
+  return { ...action, base: { ...source, up: isForUp(source, variables), files: [] } };
 }
 
 /** The other values of `--allow` concern the host that deploys, and never apply to a page. */

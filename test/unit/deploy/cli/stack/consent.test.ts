@@ -32,18 +32,22 @@ function stack(
   writeFileSync(`${app}/compose.yml`, file);
   const words = typeof line === "string" ? line.split(" ") : line;
   const name = words[0] === "config" ? [] : ["shop"];
-  return runCommand(["stack", ...words, "-c", `${app}/compose.yml`, ...name], {
-    env: { DOCKER_CONFIG: "/nonexistent", ...env },
-    local: {
-      resolveImage: () => Promise.resolve({ digest: "", platforms: [], warning: "" }),
-      info: () => Promise.reject(new Error("the build started")),
+  const path = `${app}/compose.yml`;
+  return runCommand(
+    words[0] === "up" ? [...words, "-f", path, "-p", "shop"] : ["stack", ...words, "-c", path, ...name],
+    {
+      env: { DOCKER_CONFIG: "/nonexistent", ...env },
+      local: {
+        resolveImage: () => Promise.resolve({ digest: "", platforms: [], warning: "" }),
+        info: () => Promise.reject(new Error("the build started")),
+      },
+      control: {
+        listServices: (request) => control.listServices(request, LOCAL),
+        listNodes: (request) => control.listNodes(request, LOCAL),
+        deployStack: (requests) => control.deployStack(requests, LOCAL),
+      },
     },
-    control: {
-      listServices: (request) => control.listServices(request, LOCAL),
-      listNodes: (request) => control.listNodes(request, LOCAL),
-      deployStack: (requests) => control.deployStack(requests, LOCAL),
-    },
-  });
+  );
 }
 
 const web = (keys: string, rest = ""): string => `services: {web: {image: nginx, ${keys}}}\n${rest}`;
@@ -63,7 +67,7 @@ test("reading outside the project needs --allow, and --strict has no effect", as
     web(`build: {context: ., ssh: ["a=${app}/vars,${dir.startsWith("/") ? dir : `${app}/${dir}`}/vars"]}`),
   ]);
   for (const file of [...files, web("build: linked"), web(`env_file: ${app}/out/../app-other/vars`)]) {
-    const diff = "diff --build --allow ssh";
+    const diff = /include|extends|label_file|out\/\.\./.test(file) ? "up --plan" : "diff --build --allow ssh";
     const usual = await stack(diff, file);
     assert.match(usual.err, /is outside the project.*--allow fs.read=/, file);
     assert.deepEqual([usual.code, usual.out], [1, ""], file);
@@ -82,12 +86,12 @@ test("one error has the flag for all paths and privileges, and nothing that the 
     `env_file: "${more}/env", secrets: [a], build: {context: ../app-other, network: host}`,
     `secrets: {a: {file: "${more}/key"}}\ninclude: ["${more}/lib.yml"]`,
   );
-  const { code, err } = await stack("deploy --build", file);
+  const { code, err } = await stack(`up --env-file ${app}/vars`, file);
   const [, flag = ""] = /add --allow '(.*)'$/m.exec(err) ?? [];
   const paths = [other, ...["env", "key", "lib.yml", "nested"].map((name) => `${more}/${name}`)];
   assert.deepEqual([code, flag.split(",").sort()], [1, [...paths.map((path) => `fs.read=${path}`), "network.host"]]);
   assert.doesNotMatch(err, /hush/);
-  assert.match((await stack(["deploy", "--build", "--allow", flag], file)).err, BUILT);
+  assert.match((await stack(["up", `--env-file=${app}/vars`, "--allow", flag], file)).err, BUILT);
 });
 
 test("stack config applies the same check, also to a linked --env-file", async () => {

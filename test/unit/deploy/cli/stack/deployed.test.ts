@@ -1,7 +1,7 @@
 // Tests the files that deploys store: `stack config --deployed`, and deploying them again as text.
 
 import assert from "node:assert/strict";
-import { chmodSync } from "node:fs";
+import { chmodSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { OperationClient } from "../../../../../deploy/client/operation.ts";
@@ -10,10 +10,10 @@ import {
   deployStack,
   planStack,
 } from "../../../../../deploy/client/operations/stack/deploy.ts";
-import { localInputNotes, redeployOf } from "../../../../../deploy/client/operations/stack/redeploy.ts";
+import { isForUp, localInputNotes, redeployOf } from "../../../../../deploy/client/operations/stack/redeploy.ts";
 import { stackVersions } from "../../../../../deploy/client/operations/stack/versions.ts";
 import { systemClock } from "../../../../../proto/base/clock.ts";
-import type { StoredSource } from "../../../../../proto/gen/stack-versions.ts";
+import { StoredSource } from "../../../../../proto/gen/stack-versions.ts";
 import { Action } from "../../../../../proto/model/service/stack.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { BoundProject } from "./support/bound-project.ts";
@@ -97,7 +97,7 @@ for (const isUp of [false, true]) {
     const project = new BoundProject(t, {}, { "run.sh": "true", "prod/over.yml": "services: {web: {user: app}}" });
     project.edit(
       {
-        web: { secrets: ["key"], configs: ["run"], hostname: "${COMPOSE_PROJECT_NAME}" },
+        web: { secrets: ["key"], configs: ["run"], hostname: isUp ? "${COMPOSE_PROJECT_NAME}" : "shop" },
         debug: { profiles: ["dev"] },
       },
       "secrets: {key: {environment: KEY}}\nconfigs: {run: {file: run.sh}}",
@@ -156,4 +156,29 @@ test("local files that cannot be kept are listed, and fail a deploy from text", 
     assert.match(localInputNotes(await sourceOf(project)).find(({ isKept }) => !isKept)?.text ?? "", note);
     await assert.rejects(changes(project), /local file|no directory/);
   }
+});
+
+test("a version that stack deploy of 0.4.0 read with Compose's rules redeploys with the same data", async (t) => {
+  const mounts = { volumes: ["data:/data", "/srv/shop:/srv"] };
+  for (const [web, isUp] of [
+    [{ ...mounts, mem_limit: "64m" }, false],
+    [{ extends: "db" }, true],
+  ] as const) {
+    const project = new BoundProject(t, {});
+    project.edit({ db: mounts, web: mounts }, "volumes: {data: }");
+    assert.equal((await project.stackDeploy()).code, 0);
+    const before = project.mounts("web");
+    project.edit({ db: mounts, web }, "volumes: {data: }\nsecrets: {unused: {file: absent}}");
+    const files = [{ name: "compose.yml", data: readFileSync(join(project.dir, "compose.yml")) }];
+    const stored = { ...(await sourceOf(project)), files };
+    assert.equal(isForUp(stored, {}), isUp);
+    await deployStack(clientOf(project), { name: "shop", ...redeployOf({ ...stored, up: isUp }) }, ignore);
+    assert.deepEqual(project.mounts("web"), before);
+  }
+});
+
+test("a version stays with stack deploy while one of its variables is missing", () => {
+  const files = [{ name: "a.yml", data: Buffer.from("services: {web: {image: web, user: $COMPOSE_PROJECT_NAME}}") }];
+  const variables = [{ name: "COMPOSE_PROJECT_NAME", isSet: true }];
+  assert.equal(isForUp(StoredSource.create({ files, variables }), {}), false);
 });

@@ -37,13 +37,18 @@ test("a pasted stack cannot read files that exist", async (t) => {
   const cases = [
     [`${WEB}    env_file: ${dir}/vars`, "stdin:4: env file"],
     [`${WEB}    env_file: [{ path: ${dir}/vars, required: false }]`, "stdin:4: env file"],
-    [`${WEB}    label_file: ${dir}/vars`, "stdin:4: "],
-    [`${WEB}    extends: { file: ${dir}/base.yml, service: web }`, "stdin:4: compose file"],
     [`${WEB}    secrets: [key]\nsecrets:\n  key:\n    file: ${dir}/vars`, "stdin:7: secret key"],
     [`${WEB}    configs: [conf]\nconfigs:\n  conf:\n    file: ${dir}/vars`, "stdin:7: config conf"],
   ] as const;
   for (const [file, start] of cases)
     await assert.rejects(read(file), { message: new RegExp(`^${start}.*cannot read the local file .*with the CLI`) });
+  // The stored version of a project is edited under the rules of `up`.
+  for (const key of [`label_file: ${dir}/vars`, `extends: { file: ${dir}/base.yml, service: web }`]) {
+    await assert.rejects(read(`${WEB}    ${key}`), { message: /^stdin:4: .*deploy with "tsswarm up"/ });
+    assert.throws(() => loadStack({ name: "shop", text: `${WEB}    ${key}`, up: true }, () => undefined), {
+      message: /^stdin:4: .*cannot read the local file .*with the CLI/,
+    });
+  }
   // A page cannot allow a seccomp profile, and could not read one if it did.
   const text = `${WEB}    security_opt: ["seccomp=${dir}/profile.json"]`;
   await assert.rejects(read(text), /add --ignore seccomp$/);
@@ -54,7 +59,7 @@ test("a pasted stack cannot read files that exist", async (t) => {
 
 test("a pasted stack has no directory and no shell", async () => {
   const cases = [
-    ["include: [base.yml]", /stdin:1: include needs local files/],
+    ["include: [base.yml]", /stdin:1: include is not part of .*"tsswarm up"/],
     [`${WEB}    build: .`, /stdin:4: build needs local files/],
     [`${WEB}    volumes: ["./data:/data"]`, /no directory for "\.\/data"/],
     [`${WEB}    volumes: ["~/data:/data"]`, /no directory for "~\/data"/],

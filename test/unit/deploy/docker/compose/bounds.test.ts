@@ -63,7 +63,7 @@ const ENDLESS: readonly (readonly [string, Texts, RegExp])[] = [
 for (const [what, texts, message] of ENDLESS)
   test(`rejects ${what}`, () => {
     assert.throws(
-      () => projectOf(texts),
+      () => projectOf(texts, { isUp: /^(includes|extends) /.test(what) }),
       (error: Error) => PLACE.test(error.message) && message.test(error.message),
     );
   });

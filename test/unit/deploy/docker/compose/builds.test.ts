@@ -6,13 +6,13 @@ import { withPreviewImages } from "../../../../../deploy/docker/compose/stack/pr
 import { stackOf } from "../../../../../deploy/docker/compose/stack/stack.ts";
 import { type Texts, projectOf, shop, web } from "./support/project.ts";
 
-const built = (texts: Texts): ReturnType<typeof stackOf> =>
-  stackOf(projectOf(texts, { env: { B: "2" } }), "Shop", { build: true });
+const built = (texts: Texts, isUp = false): ReturnType<typeof stackOf> =>
+  stackOf(projectOf(texts, { env: { B: "2" }, isUp }), "Shop", { build: true });
 
 test("under either rule set, paths are relative to the file and a build's secret stays out of the cluster", () => {
   const text = web("build: {context: web, dockerfile: ci/D, args: [A=1, B, C], secrets: [{source: npm, target: rc}]}");
-  for (const head of ["", "name: x\n"]) {
-    const { builds, spec, notes } = built({ "compose.yml": `${head}${text}secrets: {npm: {file: token}}`, token: "t" });
+  for (const isUp of [false, true]) {
+    const { builds, spec, notes } = built({ "compose.yml": `${text}secrets: {npm: {file: token}}`, token: "t" }, isUp);
     const { context, file, args, secrets } = builds[0]?.job ?? assert.fail();
     assert.deepEqual([context, file, JSON.stringify(args)], ["/app/web", "/app/web/ci/D", '{"A":"1","B":"2"}']);
     assert.deepEqual([...secrets], [["rc", Buffer.from("t")]]);
@@ -39,7 +39,7 @@ test("an image is built once, with one definition", () => {
 });
 
 test("an included file builds in its own directory", () => {
-  const { builds } = built({ "compose.yml": "include: [sub/c.yml]", "sub/c.yml": web("build: {target: x}") });
+  const { builds } = built({ "compose.yml": "include: [sub/c.yml]", "sub/c.yml": web("build: {target: x}") }, true);
   assert.equal(builds[0]?.job.context, "/app/sub");
 });
 

@@ -53,16 +53,16 @@ test("an env_file keeps its quotes and comments under the rules of docker stack,
     "app.vars:1: quotes are part of the value, as with docker stack but not Compose (also line 2)",
     "app.vars:3: a trailing comment is part of the value, as with docker stack but not Compose",
   ]);
-  for (const text of [web("env_file: [{path: app.vars, format: raw}]"), `${web("env_file: app.vars")}name: p`])
-    assert.deepEqual(hintsOf({ ...texts, "compose.yml": text }), []);
+  assert.deepEqual(hintsOf({ ...texts, "compose.yml": web("env_file: [{path: app.vars, format: raw}]") }), []);
+  assert.deepEqual(hintsOf(texts, { isUp: true }), []);
 });
 
 test("COMPOSE_PROJECT_NAME is the stack's name under Compose's rules, and otherwise has a hint", () => {
   const text = web("user: ${COMPOSE_PROJECT_NAME:-none}");
   assert.deepEqual(printedWeb(text, { name: "shop" }), { user: "none" });
   assert.match(hintsOf(text, { name: "shop" }).join(), /^compose.yml:4: COMPOSE_PROJECT_NAME is not set .*export it/);
-  assert.deepEqual(printedWeb(`${text}name: p`, { name: "shop" }), { user: "shop" });
-  assert.deepEqual(hintsOf(`${text}name: p`, { name: "shop" }), []);
+  assert.deepEqual(printedWeb(`${text}name: p`, { name: "shop", isUp: true }), { user: "shop" });
+  assert.deepEqual(hintsOf(`${text}name: p`, { name: "shop", isUp: true }), []);
 });
 
 test("a later file replaces a tmpfs with the same target", () => {
@@ -86,11 +86,12 @@ test("a secret of an included project comes from that project's .env, and is not
     "part/a.yml": `${web("secrets: [key]")}secrets: {key: {environment: KEY}}`,
     "part/.env": "KEY=hush",
   };
-  const secretOf = (more = {}): string => Buffer.from(shop(texts, more).spec.secrets[0]?.data ?? []).toString();
+  const secretOf = (more = {}): string =>
+    Buffer.from(shop(texts, { ...more, isUp: true }).spec.secrets[0]?.data ?? []).toString();
   assert.deepEqual([secretOf(), secretOf({ env: { KEY: "shell" } })], ["hush", "shell"]);
-  assert.doesNotMatch(printProject(projectOf(texts)), /hush/);
+  assert.doesNotMatch(printProject(projectOf(texts, { isUp: true })), /hush/);
   const outer = { ...texts, "compose.yml": "include: [part/a.yml]\nsecrets: {key: {environment: KEY}}" };
-  assert.throws(() => shop(outer), /the variable KEY is not set/);
+  assert.throws(() => shop(outer, { isUp: true }), /the variable KEY is not set/);
 });
 
 test("an empty command is a loss, unless an entrypoint drops the image's command", () => {

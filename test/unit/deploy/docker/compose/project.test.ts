@@ -6,21 +6,25 @@ import { test } from "node:test";
 import { printedServices, printedWeb, projectOf, web } from "./support/project.ts";
 
 const TODAY = "name: shop\n";
+const UP = { isUp: true };
 
 test("a service extends one in another file, with paths relative to that file, and only that one is read", () => {
-  const printed = printedWeb({
-    "compose.yml": web(
-      "extends: {file: lib/base.yml, service: app}",
-      "dns: [b, c]",
-      "cap_add: !override [B]",
-      "user: !reset",
-    ),
-    "lib/base.yml": `services:
+  const printed = printedWeb(
+    {
+      "compose.yml": web(
+        "extends: {file: lib/base.yml, service: app}",
+        "dns: [b, c]",
+        "cap_add: !override [B]",
+        "user: !reset",
+      ),
+      "lib/base.yml": `services:
   root: {env_file: app.env, dns: [a, b], command: one, user: me}
   app: {extends: root, cap_add: [A], command: two}
   other: {image: "\${MISSING:?}"}`,
-    "lib/app.env": "A=1",
-  });
+      "lib/app.env": "A=1",
+    },
+    UP,
+  );
   assert.deepEqual(printed, { cap_add: ["B"], command: ["two"], dns: ["a", "b", "c"], environment: { A: "1" } });
 });
 
@@ -31,7 +35,7 @@ test("an included file has its own directory and .env, and is loaded once howeve
     "db/db.yml": "services: {db: {image: 'pg:$TAG', user: $WHO, volumes: ['./data:/data']}}",
     "db/.env": "TAG=17\nWHO=file",
   };
-  assert.deepEqual(printedServices(files, { env: { WHO: "shell" } }), {
+  assert.deepEqual(printedServices(files, { ...UP, env: { WHO: "shell" } }), {
     db: {
       image: "pg:17",
       user: "shell",
@@ -56,12 +60,12 @@ test(".env is read on request, the shell overrides it, and a later file override
 });
 
 test("an env file has quotes and comments under Compose, but not under docker stack or when it is raw", () => {
-  const read = (file: string): unknown =>
-    printedWeb({ "compose.yml": file, e: `A="a\\nb" # c\nB='$A'` })["environment"];
+  const read = (file: string, more = {}): unknown =>
+    printedWeb({ "compose.yml": file, e: `A="a\\nb" # c\nB='$A'` }, more)["environment"];
   assert.deepEqual(read(web("env_file: e")), { A: '"a\\nb" # c', B: "'$A'" });
-  assert.deepEqual(read(web("env_file: [e, {path: no, required: false}]")), { A: "a\nb", B: "$$A" });
+  assert.deepEqual(read(web("env_file: [e, {path: no, required: false}]"), UP), { A: "a\nb", B: "$$A" });
   assert.deepEqual(read(web("env_file: [{path: e, format: raw}]")), { A: '"a\\nb" # c', B: "'$$A'" });
-  assert.deepEqual(read(`version: "3.6"\n${web("env_file: e", "init: true")}`), { A: "a\nb", B: "$$A" });
+  assert.deepEqual(read(web("env_file: [{path: e, format: raw}]"), UP), { A: '"a\\nb" # c', B: "'$$A'" });
 });
 
 test("an error in an env file has the line but not the value", () => {
@@ -70,11 +74,14 @@ test("an error in an env file has the line but not the value", () => {
 });
 
 test("Compose merges networks key by key, and resolves env files last", () => {
-  const { model } = projectOf({
-    "compose.yml": `${TODAY}${web("environment: {A: own}")}networks: {default: {internal: true}}`,
-    "compose.prod.yml": `${web("env_file: e")}networks: {default: {attachable: true}}`,
-    e: "A=file",
-  });
+  const { model } = projectOf(
+    {
+      "compose.yml": `${TODAY}${web("environment: {A: own}")}networks: {default: {internal: true}}`,
+      "compose.prod.yml": `${web("env_file: e")}networks: {default: {attachable: true}}`,
+      e: "A=file",
+    },
+    UP,
+  );
   assert.equal(model.services?.["web"]?.environment?.["A"], "own");
   assert.equal(JSON.stringify(model.networks), '{"default":{"internal":true,"attachable":true}}');
 });
@@ -110,7 +117,7 @@ test("alternatives, nested defaults and messages with a dash", () => {
     "${A:-{a}}",
     "$COMPOSE_PROJECT_NAME",
   ];
-  const printed = printedWeb(TODAY + web(`command: ${JSON.stringify(forms)}`), { env: { A: "1", E: "" } });
+  const printed = printedWeb(TODAY + web(`command: ${JSON.stringify(forms)}`), { ...UP, env: { A: "1", E: "" } });
   assert.deepEqual(printed, { command: ["x1", "", "x", "1", "1", "1", "1", "shop"] });
 });
 
@@ -156,10 +163,7 @@ test("a mistake in a file for docker stack is reported, although Compose's rules
     "compose.yml": web("env_file: a.env") + more.join(""),
     "a.env": 'A="open\n',
   });
-  assert.equal(projectOf(texts()).reading.dialect, "stack");
-  assert.throws(
-    () => projectOf(texts("  db: {image: db, env_file: absent.env}\n")),
-    /a\.env:1: .*\nThe rules of "docker stack" reject the files too: .*absent\.env/,
-  );
+  assert.equal(projectOf(texts()).model.services?.["web"]?.environment?.["A"], '"open');
+  assert.throws(() => projectOf(texts("  db: {image: db, env_file: absent.env}\n")), /^SwarmError: .*absent\.env.*$/);
   assert.throws(() => projectOf(texts("name: shop\n")), /^SwarmError: .*a\.env:1: .*$/);
 });

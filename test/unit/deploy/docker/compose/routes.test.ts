@@ -25,7 +25,6 @@ test("both forms convert like the flag, and survive stack config", () => {
     "b.test/b:80,host=c.test,protocol=h2c,http=allow",
     "d.test:81,cert=shop_chain,key=key,allow=10.0.0.1/32,drain-timeout=0s",
   ];
-  // The top-level name selects the Compose dialect, which drops secrets that nothing uses.
   for (const file of [LONG, `name: shop\n${LONG}`]) {
     const texts = { "compose.yml": file, chain: "1" };
     assert.deepEqual(routes(texts), expected);

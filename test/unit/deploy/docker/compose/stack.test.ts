@@ -42,11 +42,13 @@ test("passes on a network's IPAM options unless they are empty", () => {
   assert.deepEqual([read("{pool: a}"), read("{}")], [{ values: { pool: "a" } }, undefined]);
 });
 
-test("network_mode none always applies, and host applies if docker stack would reject the file", () => {
-  const files = [web("network_mode: none"), web("network_mode: host"), `name: a\n${web("network_mode: host")}`];
+test("network_mode none always applies, and host applies under up", () => {
+  const files = [web("network_mode: none"), web("network_mode: host")];
   assert.deepEqual(
-    files.map((file) => specOf(file).task.networks[0]?.target),
-    ["none", "shop_default", "host"],
+    [false, true].flatMap((isUp) =>
+      files.map((file) => shop(file, { isUp }).spec.services[0]?.spec?.task?.networks[0]?.target),
+    ),
+    ["none", "shop_default", "none", "host"],
   );
 });
 

@@ -98,6 +98,9 @@ const OF_COMPOSE: Readonly<Record<string, readonly number[]>> = {
   "${A:+b}, and a $ that begins no variable": [644, 645],
 };
 
+/** Those of them that depend on the rules of Compose. */
+const NEED_UP: readonly number[] = [3, 5, 89, 119, 127, 632, 633, 635, 645];
+
 function servicesIn(texts: readonly string[]): ReadonlySet<string> {
   return new Set(texts.flatMap((text) => Object.keys((parse(text) as { readonly services: object }).services)));
 }
@@ -113,7 +116,10 @@ testEachCase("stack config", [...casesOf("public"), ...casesOf("own")], ({ numbe
       Object.fromEntries(wanted),
       rule?.reason,
     );
-  } else if (Object.values(OF_COMPOSE).flat().includes(number))
-    assert.deepEqual(servicesIn([printProject(loadProject({ ...request, profiles: ["*"] }))]), servicesIn(written));
-  else assert.throws(printed, { name: "SwarmError", message: PLACE });
+  } else if (Object.values(OF_COMPOSE).flat().includes(number)) {
+    const isUp = NEED_UP.includes(number);
+    if (isUp) assert.throws(printed, { message: /:\d+: .*deploy with "tsswarm up"/ });
+    const project = loadProject({ ...request, isUp, profiles: ["*"] });
+    assert.deepEqual(servicesIn([printProject(project)]), servicesIn(written));
+  } else assert.throws(printed, { name: "SwarmError", message: PLACE });
 });

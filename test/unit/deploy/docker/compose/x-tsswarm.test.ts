@@ -33,9 +33,9 @@ test("stack config prints the values with variables filled in, or as written wit
   });
 });
 
-test("x-tsswarm does not change the rules by which the rest of the file is read", () => {
+test("x-tsswarm is no sign of a file for Compose", () => {
   const file = `version: "3.2"\n${web(...extension("min_available: '1'", "update_progress_deadline: 0", "platform: linux"))}`;
-  assert.equal(projectOf(file).reading.dialect, "stack");
+  assert.equal(projectOf(file).reading.composeOnly.first, undefined);
 });
 
 test("its keys take precedence over values derived from Compose's keys", () => {

@@ -100,7 +100,7 @@ test("only under up, names resolve to the addresses that connections come from",
 
 test("automatic addresses avoid those of services that the deployment creates later", async () => {
   const cluster = new StackCluster();
-  const options = { isUp: false, networks: subnet() };
+  const options = { networks: subnet() };
   const first = { dns: fixed(200), web: { depends_on: ["dns"] }, relay: fixed(201, "web"), low: fixed(2, "web") };
   await deploy(cluster, file(first, options));
   const second = { ...first, more: { scale: 5 }, late: fixed(10, "more"), next: fixed(202) };
