@@ -21,7 +21,7 @@ await writeFile(`${lab.scratch}/password`, "c3dvcmRmaXNo+/\n");
 await lab.run("secret", "create", "db_password", `${lab.scratch}/password`);
 
 async function deploy(example: string, stack: string): Promise<void> {
-  const args = ["stack", "deploy", "-q", "-c", `${ROOT}/docs/examples/${example}/stack.yml`, stack];
+  const args = ["up", "-q", "-f", `${ROOT}/docs/examples/${example}/stack.yml`, "-p", stack];
   const { code, stderr } = await lab.tsswarm("m1", args, { env: ENV });
   assert.deepEqual({ code, stderr }, { code: 0, stderr: "" });
 }

@@ -38,14 +38,7 @@ test("the example deploys without running, and becomes the DNS job", async () =>
   await writeFile(`${lab.scratch}/image.tar`, nsupdateArchive());
   await lab.run("import", `${lab.scratch}/image.tar`, "nsupdate:1");
   await storeKey("create", 2);
-  const deploy = [
-    "stack",
-    "deploy",
-    "--resolve-image=never",
-    "-c",
-    `${ROOT}/docs/examples/dns-rfc2136/stack.yml`,
-    "dns",
-  ];
+  const deploy = ["up", "--resolve-image=never", "-f", `${ROOT}/docs/examples/dns-rfc2136/stack.yml`, "-p", "dns"];
   const { code, stderr } = await lab.tsswarm("m1", deploy, { env: { DNS_SERVER: SWITCH_ADDRESS } });
   assert.equal(code, 0, stderr);
   await lab.run("swarm", "update", "--acme-dns-job", "dns_update", "--acme-dns-resolver", SWITCH_ADDRESS);

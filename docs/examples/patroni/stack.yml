@@ -7,6 +7,7 @@ services:
       args: [DEBIAN_IMAGE]
     command: [etcd]
     user: etcd
+    restart: always
     hostname: etcd-{{.Task.Slot}}
     environment:
       ETCD_NAME: etcd-{{.Task.Slot}}
@@ -32,6 +33,7 @@ services:
     build: *build
     command: [patroni, /patroni.yml]
     user: postgres
+    restart: always
     hostname: postgres-{{.Task.Slot}}
     environment:
       PATRONI_NAME: postgres-{{.Task.Slot}}
@@ -59,6 +61,7 @@ services:
     build: *build
     command: [haproxy, -f, /haproxy.cfg]
     user: haproxy
+    restart: always
     init: true
     configs: [haproxy.cfg]
     networks: [default, clients]

@@ -32,6 +32,7 @@ services:
 
   db:
     image: ${POSTGRES_IMAGE:-postgres:15}
+    restart: always
     secrets: [db_password]
     environment:
       # Read only when the volume is empty. Change the password later with ALTER ROLE.

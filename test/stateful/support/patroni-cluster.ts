@@ -18,7 +18,7 @@ export class PatroniCluster {
 
   async deploy(baseImage: string): Promise<void> {
     process.env["DEBIAN_IMAGE"] = baseImage;
-    await this.#machines.run(["stack", "deploy", "--build", "-c", `${EXAMPLE_DIR}/stack.yml`, "pg"]);
+    await this.#machines.run(["up", "-f", `${EXAMPLE_DIR}/stack.yml`, "-p", "pg"]);
   }
 
   members(): Promise<readonly Member[]> {
