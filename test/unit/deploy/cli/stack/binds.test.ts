@@ -242,7 +242,7 @@ test("host paths get warnings, unless they are the system's or the services are 
   project.edit({ a: ["~/m:/m:ro"], b: ["~/m/tv:/tv"], c: ["${PWD}/x:/x", "v:/v"] }, volumes);
   const output = await project.up("--ignore=same_node");
   assert.doesNotMatch(output, /shop_a: tasks that use/);
-  assert.match(output, /services a, b may run on different nodes, each with its own \/home\/ann\/m\/tv:/);
+  assert.match(output, /services a, b may run on different nodes, each with its own \/home\/ann\/m\/tv$/m);
   assert.match(output, /to send it with the stack, write \.\/x/);
   assert.match(output, /mount \.\/v instead of the volume/);
   assert.equal(project.mountsOf("c")[1]?.volumeOptions["device"], `${project.dir}/v`);
