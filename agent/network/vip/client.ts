@@ -5,6 +5,7 @@ import { ipText } from "../../../proto/base/ip.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
 import type { AddressTarget, CallerGroup } from "../direct/address-directory.ts";
+import { dropTable } from "../rule-helpers.ts";
 import { CALLER_MAPS, type Callers, callerChangeMessages, wantedCallers } from "./callers.ts";
 import { deadConnections, staleFlows } from "./flows.ts";
 import {
@@ -106,6 +107,10 @@ export class VipClient {
   /** Returns whether anything was repaired. */
   repair(): Promise<boolean> {
     return this.#turn.run(async () => ((await this.#isRight()) ? false : this.#write()), NEVER);
+  }
+
+  async removeRules(): Promise<void> {
+    await this.#options.space.send(dropTable(VIP_TABLE));
   }
 
   async #follow(): Promise<void> {

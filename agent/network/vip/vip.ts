@@ -2,7 +2,7 @@
 // round-robin order. A container only gets rules for the services that it looks up or sends a packet to, so a change
 // affects only the containers that use it.
 
-import { type NetworkWorker, PacketListener, type QueuedPacket, nftables, statements } from "../../../native/index.ts";
+import { type NetworkWorker, PacketListener, type QueuedPacket, statements } from "../../../native/index.ts";
 import { hasErrno, unavailable } from "../../../proto/base/errors.ts";
 import { covers, parseAddress, parseCidr, stripPrefixLength } from "../../../proto/base/ip.ts";
 import { isDirectEntry } from "../direct/plan.ts";
@@ -13,8 +13,7 @@ import { isOverlay } from "../overlay/plan.ts";
 import type { NetworkComponent, NetworkTable, TableChanges, AttachedNetwork, NetworkSandbox } from "../component.ts";
 import { NO_CHANGES } from "../table/change-tracker.ts";
 import { LOOKUP_QUEUE, type QueueKind } from "./queue-rules.ts";
-import { VipClient, recoverUsedAddresses } from "./client.ts";
-import { VIP_TABLE } from "./rules.ts";
+import type { VipClient } from "./client.ts";
 import { VipNamespace } from "./namespace.ts";
 
 export interface VirtualAddressesOptions {
@@ -75,9 +74,11 @@ export class VirtualAddresses implements NetworkComponent {
       [isOverlay, isDirectEntry, isMacvlan].some((each) => each(network)),
     );
     if (attachments.length === 0) return;
+    // A node without containers on cluster networks does not need this code.
+    const { VipClient, recoverUsedAddresses } = await import("./client.ts");
     await this.#follow(table, NO_CHANGES);
     const { containerId } = wiring;
-    const container = this.#containers.get(containerId) ?? this.#make({ ...wiring, attachments });
+    const container = this.#containers.get(containerId) ?? this.#make({ ...wiring, attachments }, VipClient);
     const before = this.#containers.has(containerId) ? [] : await recoverUsedAddresses(container.space);
     this.#containers.set(containerId, container);
     await this.#begin(container, before);
@@ -113,13 +114,13 @@ export class VirtualAddresses implements NetworkComponent {
   async stop({ remove }: { readonly remove: boolean }, _signal: AbortSignal): Promise<void> {
     for (const container of [...this.#containers.values()]) {
       this.#leave(container);
-      if (remove) await container.space.send([nftables.addTable(VIP_TABLE), nftables.deleteTable(VIP_TABLE)]);
+      if (remove) await container.client.removeRules();
     }
   }
 
-  #make(wiring: NetworkSandbox): AttachedContainer {
+  #make(wiring: NetworkSandbox, Client: typeof VipClient): AttachedContainer {
     const space = new VipNamespace({ worker: this.#options.worker, pid: wiring.pid });
-    const client: VipClient = new VipClient({
+    const client: VipClient = new Client({
       space,
       turn: turnOf(wiring.containerId),
       meaningOf: (address) => this.#meaningFor(wiring.attachments, address),
