@@ -56,6 +56,10 @@ const mount = (parts: object): Call[] => container({ mounts: [{ type: Mount_Type
 const REQUESTS: Record<string, Call[]> = {
   "--allow-metadata": container({ allowMetadata: true }),
   "--anonymous-volumes": service({ anonymousVolumes: "keep" }),
+  "--renew-anon-volumes": [
+    ...service({ task: { volumeRenewal: "past" } }),
+    ["deployStack", { part: { services: [{ spec: ServiceSpec.create({ task: {} }), renewsVolumes: true }] } }],
+  ],
   "a volume for a project's writable file": mount({ volumeLabels: { "tsswarm-file": "./a" } }),
   "ports that bypass the firewall": service({ endpoint: { bypassFirewall: true } }),
   "applying the nodes' firewalls to published ports": service({ endpoint: { ports: [{ behindFirewall: true }] } }),
@@ -76,6 +80,7 @@ const NOT_REQUESTED = [
   MIGRATED_LEVEL.what,
   "limits that nodes may ignore",
   "blocking metadata services",
+  "a task that renews its volumes",
   "inherited registry credentials",
   "logins over plain HTTP",
   "shared DNS names of deployers",
