@@ -72,7 +72,7 @@ export interface ContainerNetwork {
 
 export type ContainerVolumes = Pick<
   LocalVolumes,
-  "driverOf" | "optionsOf" | "hold" | "keepAnonymous" | "keepCopy" | "release" | "forget" | "reconcile"
+  "driverOf" | "needsSeed" | "optionsOf" | "hold" | "keepAnonymous" | "keepCopy" | "release" | "forget" | "reconcile"
 >;
 
 export interface ContainerImages {

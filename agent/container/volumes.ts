@@ -131,6 +131,7 @@ function useOf(
     stack: mount.volumeStack,
     createsSubpath: mount.volumeCreateSubpath,
     seed: seed && { ...seed, layers: seeds?.get(seed.digest)?.layers },
+    change: mount.filesChange,
     image: isFilled ? { layers, path: posix.resolve(target) } : undefined,
     origin: follows
       ? { ...originOf(image, { mounts, target }), isTrial, renewal, isInherited: mount.volumeSingleCopy }

@@ -64,7 +64,7 @@ export function createVolumes(options: SubsystemOptions, events: EventBus, acces
     volumeLeases: leases,
     volumePlugins: plugins,
     openDockerCopies: async () => new (await import("../volume/rsync/docker-copies.ts")).DockerCopies(volumes, clock),
-    volumeReporter: new VolumeReporter({ volumes, clock, logger }),
+    volumeReporter: new VolumeReporter({ volumes, fetchSeed: access.fetchSeed, clock, logger }),
     hostPathReporter: new HostPathReporter({ clock, logger }),
     volumeJobs: new VolumeJobs({ ...jobDeps, handlerOf: jobHandlers(jobDeps), staging: volumes.staging }),
   };

@@ -29,9 +29,10 @@ export function usesBlockDevice({ node, volumes }: TaskDeps, task: NormalizedTas
   return unlessInvalid(() => expandTask(task, node).spec.container.mounts.some(isBlock)) ?? false;
 }
 
-/** Mounting a bound file may replace it, so that too must wait until the previous task has made its last write. */
+/** Mounting a project's file or directory may change it, so that too must wait until the previous task has made its last write. */
 export function mountsAtStart(deps: TaskDeps, task: NormalizedTask): boolean {
-  return usesBlockDevice(deps, task) || task.spec.container.mounts.some(isBoundFile);
+  const { mounts } = task.spec.container;
+  return usesBlockDevice(deps, task) || mounts.some((mount) => isBoundFile(mount) || mount.filesChange !== undefined);
 }
 
 /**

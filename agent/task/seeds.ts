@@ -1,5 +1,4 @@
-// Fetches the seeds of the volumes that a task is about to create. A task whose volumes exist needs only
-// those of its bound files.
+// Fetches the seeds that a task needs to create or update its volumes.
 
 import { type ServiceImage, seedImageOf } from "../../proto/model/image/mounted-images.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
@@ -15,8 +14,8 @@ export async function withSeeds(
   const seeds = new Map<string, ContainerImage>();
   // A move brings a placeholder's volumes.
   for (const mount of isPlaceholder(task) ? [] : task.spec.container.mounts) {
-    const { source, volumeSeed } = mount;
-    if (volumeSeed !== undefined && (isBoundFile(mount) || volumes.optionsOf(source) === undefined))
+    const { volumeSeed } = mount;
+    if (volumeSeed !== undefined && (isBoundFile(mount) || volumes.needsSeed(mount)))
       seeds.set(volumeSeed.digest, await provide(seedImageOf(volumeSeed)));
   }
   return seeds.size === 0 ? image : { ...image, seeds };

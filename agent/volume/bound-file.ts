@@ -17,6 +17,8 @@ import type { VolumeSeed } from "./request.ts";
 const RECORD = "seed";
 const RECORD_BYTES_MAX = 512;
 const TEMPORARY = "new";
+/** What `up --replace` displaced is retained under its name with this ending until its deployment has ended. */
+const REPLACED = ".replaced";
 
 /** `data` is the directory that containers mount. Returns undefined if it has no file yet. */
 export async function boundFileState(data: string, signal: AbortSignal): Promise<BoundFileState | undefined> {
@@ -29,15 +31,21 @@ export async function boundFileState(data: string, signal: AbortSignal): Promise
 }
 
 /** Call it under the volume's lock. Containers that already run keep the file that they have mounted. */
-export async function updateBoundFile(data: string, { files, layers }: VolumeSeed, signal: AbortSignal): Promise<void> {
+export async function updateBoundFile(
+  data: string,
+  { files, layers, restoredAtMs = 0 }: VolumeSeed & { readonly restoredAtMs?: number },
+  signal: AbortSignal,
+): Promise<void> {
   const { content = "", path = "", replacedAtMs = 0 } = files ?? {};
   const state = await boundFileState(data, signal);
   const isKept = state !== undefined && (state.changed || state.content === content);
-  if (isKept && replacedAtMs <= state.replacedAtMs) return;
+  const replaces = state !== undefined && replacedAtMs > Math.max(state.replacedAtMs, restoredAtMs);
+  if (isKept && !replaces) return;
   await using source = layers?.[0] === undefined ? undefined : await openFile(join(layers[0], FILES_ENTRY));
   if (source === undefined) throw preconditionError(`the project files of ${path} are not a regular file`);
   const { gid, mode, size, uid } = await source.stat();
   const record = [content, Math.max(replacedAtMs, state?.replacedAtMs ?? 0), size, await hashOf(source, signal)];
+  if (replaces) await retain(data, replacedAtMs);
   // After a crash between these two, the file counts as changed, which loses nothing.
   await replace(data, FILES_ENTRY, async (file) => {
     await writeFile(file, chunksOf(source), { signal });
@@ -45,6 +53,32 @@ export async function updateBoundFile(data: string, { files, layers }: VolumeSee
     await file.chmod(mode & 0o777);
   });
   await replace(data, RECORD, (file) => file.writeFile(record.join(" ")));
+  await syncDirectory(data);
+}
+
+/** Deletes or puts back what the replacement of this time displaced. Call it under the volume's lock. */
+export async function settleBoundFile(
+  data: string,
+  { atMs, undo }: { readonly atMs: number; readonly undo: boolean },
+): Promise<void> {
+  const [content = "", replacedAtMs, size, hash] = await readRecord(data, RECORD + REPLACED);
+  if (Number(replacedAtMs) !== atMs) return;
+  if (undo) {
+    await rename(join(data, FILES_ENTRY + REPLACED), join(data, FILES_ENTRY)).catch(unlessMissing);
+    // With the replacement's time, a late task of the failed deploy does not repeat it.
+    await replace(data, RECORD, (file) => file.writeFile([content, atMs, size, hash].join(" ")));
+  }
+  for (const name of [FILES_ENTRY, RECORD]) await rm(join(data, name + REPLACED), { force: true });
+  await syncDirectory(data);
+}
+
+/** An attempt that a crash interrupted may have replaced the file already, so only the first one retains it. */
+async function retain(data: string, atMs: number): Promise<void> {
+  if (Number((await readRecord(data, RECORD + REPLACED))[1]) === atMs) return;
+  const [content = "", , size, hash] = await readRecord(data);
+  await rm(join(data, FILES_ENTRY + REPLACED), { force: true });
+  await link(join(data, FILES_ENTRY), join(data, FILES_ENTRY + REPLACED));
+  await replace(data, RECORD + REPLACED, (file) => file.writeFile([content, atMs, size, hash].join(" ")));
   await syncDirectory(data);
 }
 
@@ -85,8 +119,8 @@ export async function adoptBoundFile(
   await syncDirectory(data);
 }
 
-async function readRecord(data: string): Promise<readonly string[]> {
-  await using record = await openFile(join(data, RECORD));
+async function readRecord(data: string, name = RECORD): Promise<readonly string[]> {
+  await using record = await openFile(join(data, name));
   const { buffer, bytesRead } = (await record?.read({ buffer: Buffer.alloc(RECORD_BYTES_MAX) })) ?? {};
   return buffer?.toString("utf8", 0, bytesRead).split(" ") ?? [];
 }

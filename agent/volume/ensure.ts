@@ -9,6 +9,7 @@ import { type VolumeRequest, checkSameDriver, mayBeOnPlugin } from "./request.ts
 import type { SeedDeps } from "./seed.ts";
 import type { StagedCopies } from "./staging.ts";
 import type { StoredVolume } from "./types.ts";
+import { CHANGE_LABEL } from "../../proto/model/volume/directory.ts";
 
 interface EnsureDeps {
   readonly catalog: VolumeCatalog;
@@ -26,7 +27,7 @@ export async function ensureVolume(
   signal: AbortSignal,
 ): Promise<StoredVolume> {
   const { catalog, volumes } = deps;
-  const { driver, labels, name, options, seed } = request;
+  const { change, driver, labels, name, options, seed } = request;
   checkVolumeDriver(driver);
   // The directory may have vanished since the last rescan.
   const known = catalog.get(name);
@@ -41,7 +42,8 @@ export async function ensureVolume(
   const fields = { name, labels, options, containerId };
   if (seed !== undefined) {
     const { stageSeed } = await import("./seed.ts");
-    return volumes.staging.createVolume((id) => stageSeed({ volumes }, { id, seed, template: fields }, signal), signal);
+    const template = { ...fields, labels: { ...labels, ...(change && { [CHANGE_LABEL]: String(change.atMs) }) } };
+    return volumes.staging.createVolume((id) => stageSeed({ volumes }, { id, seed, template }, signal), signal);
   }
   if (isPlugin(driver)) {
     checkDriverOptions(driver, options);

@@ -1,5 +1,4 @@
-// Describes the files that an image put into a volume, to tell later which of them a task or another image has changed.
-// Times are left out, because a rebuild changes them all. Names are in latin1, because they need not be UTF-8.
+// Lists the files that an image put into a volume, and stores such a list beside the volume's data.
 
 import { createHash } from "node:crypto";
 import type { BigIntStats } from "node:fs";
@@ -11,22 +10,8 @@ import { exhausted } from "../../proto/base/errors.ts";
 import { readJsonFile } from "../../proto/base/json-file.ts";
 import { countContents } from "./backup/contents.ts";
 import type { VolumeRecord } from "./record.ts";
+import { DIRECTORY, type Entry, type FileList } from "../../proto/model/volume/file-list.ts";
 
-export interface Access {
-  readonly mode: number;
-  readonly uid: number;
-  readonly gid: number;
-}
-
-export interface Entry extends Access {
-  /** DIRECTORY, or a hash of the type, the data and the extended attributes. */
-  readonly content: string;
-}
-
-/** By paths such as "/lib/a.js". The directory itself is "/". */
-export type ImageFiles = ReadonlyMap<string, Entry>;
-
-export const DIRECTORY = "directory";
 /** The digest of the files, and the IDs of the current image and of those before it, separated by spaces. */
 export const ORIGIN_LABEL = "tsswarm.anonymous.origin";
 const ENTRIES_MAX = 500_000;
@@ -36,7 +21,7 @@ export function pathIn(root: string, name: string): Buffer {
   return Buffer.concat([Buffer.from(root), Buffer.from(name, "latin1")]);
 }
 
-export async function listFiles(root: string, signal: AbortSignal): Promise<ImageFiles> {
+export async function listFiles(root: string, signal: AbortSignal): Promise<FileList> {
   const files = new Map([["/", await entryOf(Buffer.from(root), await lstat(root, { bigint: true }), signal)]]);
   await countContents(root, signal, async (path, stat) => {
     if (files.size >= ENTRIES_MAX) throw exhausted(`the image has more than ${ENTRIES_MAX} files in a volume`);
@@ -45,6 +30,7 @@ export async function listFiles(root: string, signal: AbortSignal): Promise<Imag
   return files;
 }
 
+/** Its hash also covers the extended attributes. */
 export async function entryOf(path: Buffer, stat: BigIntStats, signal: AbortSignal): Promise<Entry> {
   const access = { mode: Number(stat.mode) & 0o7777, uid: Number(stat.uid), gid: Number(stat.gid) };
   if (stat.isDirectory()) return { ...access, content: DIRECTORY };
@@ -68,7 +54,7 @@ export async function entryOf(path: Buffer, stat: BigIntStats, signal: AbortSign
 }
 
 /** It leaves out the directory itself, so all empty ones are equal. */
-export function digestOf(files: ImageFiles): string {
+export function digestOf(files: FileList): string {
   const hash = createHash("sha256");
   for (const name of [...files.keys()].sort()) if (name !== "/") hash.update(JSON.stringify([name, files.get(name)]));
   return hash.digest("hex");
@@ -85,10 +71,10 @@ export function listPath({ digest, path }: Readonly<Record<"digest" | "path", st
   return join(path, `image-files.${digest.replaceAll(/\W/g, "").slice(0, 64)}.json`);
 }
 
-export function writeList(path: string, files: ImageFiles): Promise<void> {
+export function writeList(path: string, files: FileList): Promise<void> {
   return writeAtomic(listPath({ path, digest: digestOf(files) }), JSON.stringify([...files]), { sync: true });
 }
 
-export function readList(at: Readonly<Record<"digest" | "path", string>>): Promise<ImageFiles | undefined> {
+export function readList(at: Readonly<Record<"digest" | "path", string>>): Promise<FileList | undefined> {
   return readJsonFile(listPath(at), { decode: (stored: readonly [string, Entry][]) => new Map(stored) });
 }

@@ -1,6 +1,6 @@
 // The inventory of this node's named volumes: which exist, which contain files, and their sizes.
 
-import { DIRECTORY_LABEL, SEED_LABEL } from "../../proto/model/volume/directory.ts";
+import { DIRECTORY_LABEL, SEED_LABEL, changedAtOf } from "../../proto/model/volume/directory.ts";
 import type { StreamFrame } from "../../proto/gen/streams.ts";
 import {
   HostStorage,
@@ -58,6 +58,7 @@ export class VolumeInventory {
       const record = records.get(name);
       const disk = disks.get(name);
       const { [DIRECTORY_LABEL]: path, [SEED_LABEL]: content = "" } = record?.labels ?? {};
+      const changedAtMs = record === undefined ? 0 : changedAtOf(record);
       return {
         name,
         removed: removals.has(name),
@@ -69,7 +70,7 @@ export class VolumeInventory {
         ...(disk === undefined ? {} : { disk }),
         ...devices.get(name),
         ...(record?.driver === undefined ? {} : { driver: record.driver }),
-        ...(path === undefined ? {} : { directory: { path, content } }),
+        ...(path === undefined ? {} : { directory: { path, content, ...(changedAtMs > 0 && { changedAtMs }) } }),
       };
     });
     return { reports, removals };

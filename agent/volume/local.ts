@@ -13,7 +13,7 @@ import type { SizedVolumes } from "./btrfs/sized-volumes.ts";
 import { type CatalogOptions, REMOVED, TMP, VolumeCatalog } from "./catalog.ts";
 import { VolumeContent } from "./content.ts";
 import { LocalCopies } from "./copies.ts";
-import { diskOf, isPrunable, isSpare } from "./copy-rules.ts";
+import { checkMountable, diskOf, isPrunable, isSpare } from "./copy-rules.ts";
 import { ensureVolume } from "./ensure.ts";
 import { VolumeMounts } from "./mounts.ts";
 import type { VolumePlugins } from "./plugins/plugins.ts";
@@ -27,6 +27,9 @@ import type { StoredVolume } from "./types.ts";
 import { type VolumeUser, VolumeUsers } from "./users.ts";
 import { type KeepRequest, keepAnonymous } from "./keep-anonymous.ts";
 import { type KeepCopyRequest, keepCopy } from "./keep-copy.ts";
+import type { Mount } from "../../proto/gen/specs.ts";
+import { changedAtOf } from "../../proto/model/volume/directory.ts";
+import type { Directory } from "./sent/journal.ts";
 
 export interface LocalVolumesOptions extends CatalogOptions {
   readonly backends?: Pick<BackendLoaders, "sized">;
@@ -215,6 +218,26 @@ export class LocalVolumes {
   /** Returns undefined if the volume does not exist. */
   optionsOf(name: string): VolumeRecord["options"] | undefined {
     return this.#catalog.get(name)?.record.options;
+  }
+
+  /** Whether the mount's seed would fill or change its volume. */
+  needsSeed({ filesChange, source }: Pick<Mount, "filesChange" | "source">): boolean {
+    const record = this.#catalog.get(source)?.record;
+    return record === undefined || (filesChange?.atMs ?? 0) > changedAtOf(record);
+  }
+
+  /** Whether a container that was created with this change to the volume has yet to exit. */
+  runsWithChange(name: string, atMs: number): boolean {
+    return this.#users.of(name).some(({ changes = [], hasEnded }) => !hasEnded && changes.includes(atMs));
+  }
+
+  /** Runs `use` under the volume's lock. Throws NotFound, or FailedPrecondition unless the copy is the current one. */
+  withDirectory<T>(name: string, use: (directory: Directory) => Promise<T>, signal: AbortSignal): Promise<T> {
+    const run = (): Promise<T> => {
+      checkMountable(this.#catalog.find(name).record);
+      return use({ catalog: this.#catalog, name, data: this.dirOf(name) });
+    };
+    return this.#withLock(name, run, signal);
   }
 
   /** Returns undefined if the volume does not exist, and no plugin has listed it. */

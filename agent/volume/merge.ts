@@ -1,13 +1,22 @@
-// Carries what a new image has changed over to a volume that tasks have written to.
-// Invariant: only what the earlier image put there is replaced or removed, so nothing that a task wrote is lost.
+// Carries what a new image or project has changed over to a volume that tasks have written to.
+// Invariant: only what the earlier version put there is replaced or removed, so nothing that a task wrote is lost.
 
 import { chmod, lchown, lstat, rename, rm, rmdir } from "node:fs/promises";
 import { posix } from "node:path";
 import { hasErrno } from "../../proto/base/errors.ts";
 import { countContents } from "./backup/contents.ts";
-import { type Access, DIRECTORY, type Entry, type ImageFiles, entryOf, pathIn } from "./image-files.ts";
+import { entryOf, pathIn } from "./image-files.ts";
+import {
+  type Access,
+  DIRECTORY,
+  type Entry,
+  type FileList,
+  companionsOf,
+  isSameAccess,
+  isSameEntry,
+} from "../../proto/model/volume/file-list.ts";
 
-type Step =
+export type Step =
   | { readonly kind: "replace"; readonly name: string; readonly access: Access | undefined }
   | { readonly kind: "set access"; readonly name: string; readonly access: Access }
   | { readonly kind: "remove" | "remove if empty"; readonly name: string };
@@ -20,32 +29,29 @@ export interface MergePlan {
 }
 
 interface Versions {
-  readonly before: ImageFiles;
-  readonly after: ImageFiles;
-  /** The volume's data. */
-  readonly root: string;
+  readonly before: FileList;
+  readonly after: FileList;
+  readonly reader: VolumeReader;
   /** Paths such as "/app.conf". The runtime creates them empty, which is no change. */
-  readonly mountPoints: readonly string[];
+  readonly mountPoints?: readonly string[];
 }
 
-/** The endings of a database and its journal in SQLite, DuckDB and Redis. Their versions must never be mixed. */
-const JOURNALS = [
-  ["", "-wal"],
-  ["", "-journal"],
-  ["", ".wal"],
-  [".base.rdb", ".incr.aof"],
-  [".base.aof", ".incr.aof"],
-] as const;
+export interface VolumeReader {
+  /** Every parent of the name is known to be a directory. */
+  entryAt(name: string): Promise<(Entry & { readonly isEmptyFile?: boolean }) | undefined>;
+  namesBelow(name: string): Promise<readonly string[]>;
+}
 
 /** Reads only the paths at which the images differ, so a database in an empty directory costs nothing. */
 export async function planMerge(versions: Versions, signal: AbortSignal): Promise<MergePlan> {
   const { after, before } = versions;
-  const volume = new VolumeFiles(versions, signal);
+  const volume = new VolumeFiles(versions);
   const [steps, conflicts, settled]: [Step[], string[], Set<string>] = [[], [], new Set()];
   const isSettled = (name: string): boolean => name !== "/" && (settled.has(name) || isSettled(posix.dirname(name)));
   for (const name of [...new Set([...before.keys(), ...after.keys()])].sort()) {
     const [old, next] = [before.get(name), after.get(name)];
-    if ((old?.content === next?.content && isSameAccess(old, next)) || isSettled(name)) continue;
+    if (isSameEntry(old, next) || isSettled(name)) continue;
+    signal.throwIfAborted();
     const own = await volume.at(name);
     if (next !== undefined && old?.content === next.content) {
       // An image with an empty directory leaves all of it to the program, including its owner.
@@ -70,7 +76,7 @@ export async function planMerge(versions: Versions, signal: AbortSignal): Promis
  * A rollback fails only if it must. After a conflict, the files may be one database, so none is removed, and none is
  * replaced beside a changed one that the earlier image also has. The remaining conflicts stand in the way.
  */
-export function asRollback({ conflicts, steps }: MergePlan, after: ImageFiles): MergePlan {
+export function asRollback({ conflicts, steps }: MergePlan, after: FileList): MergePlan {
   if (conflicts.length === 0) return { conflicts, steps };
   const left = steps.filter(({ name }) => after.has(name));
   const isMixed = left.some(({ kind }) => kind === "replace");
@@ -98,25 +104,31 @@ export async function applyMerge(
   }
 }
 
-function companionsOf(name: string): readonly string[] {
-  const swapped = (from: string, to: string): readonly string[] =>
-    name.endsWith(from) ? [name.slice(0, name.length - from.length) + to] : [];
-  return JOURNALS.flatMap(([database, journal]) => [...swapped(database, journal), ...swapped(journal, database)]);
-}
-
-function isSameAccess(a: Access | undefined, b: Access | undefined): boolean {
-  return a?.mode === b?.mode && a?.uid === b?.uid && a?.gid === b?.gid;
+/** Reads an image's volume, whose data is at `root`. */
+export function imageVolume(root: string, signal: AbortSignal): VolumeReader {
+  return {
+    async entryAt(name) {
+      const path = pathIn(root, name);
+      const stat = await lstat(path, { bigint: true });
+      return { ...(await entryOf(path, stat, signal)), isEmptyFile: stat.isFile() && stat.size === 0n };
+    },
+    async namesBelow(name) {
+      const names: string[] = [];
+      await countContents(pathIn(root, name), signal, (path) => {
+        names.push(path.toString("latin1", Buffer.byteLength(root)));
+      });
+      return names;
+    },
+  };
 }
 
 /** Looks up single paths of the volume, never through a symlink. */
 class VolumeFiles {
   readonly #versions: Versions;
-  readonly #signal: AbortSignal;
   readonly #known = new Map<string, Entry | undefined>();
 
-  constructor(versions: Versions, signal: AbortSignal) {
+  constructor(versions: Versions) {
     this.#versions = versions;
-    this.#signal = signal;
   }
 
   async at(name: string): Promise<Entry | undefined> {
@@ -126,15 +138,12 @@ class VolumeFiles {
 
   /** Whether a task has changed more than the owner and mode of the path, or of anything below it. */
   async hasChanged(name: string): Promise<boolean> {
-    const { before, root } = this.#versions;
+    const { before, reader } = this.#versions;
     const differs = async (each: string): Promise<boolean> =>
       (await this.at(each))?.content !== before.get(each)?.content;
     if (!(await this.#hasParent(name))) return true;
-    const related = [name, ...companionsOf(name)];
-    if ((await this.at(name))?.content === DIRECTORY && before.get(name)?.content === DIRECTORY)
-      await countContents(pathIn(root, name), this.#signal, (path) => {
-        related.push(path.toString("latin1", Buffer.byteLength(root)));
-      });
+    const isDirectory = (await this.at(name))?.content === DIRECTORY && before.get(name)?.content === DIRECTORY;
+    const related = [name, ...companionsOf(name), ...(isDirectory ? await reader.namesBelow(name) : [])];
     for (const each of related) if (await differs(each)) return true;
     return false;
   }
@@ -144,14 +153,14 @@ class VolumeFiles {
   }
 
   async #read(name: string): Promise<Entry | undefined> {
-    const { before, mountPoints, root } = this.#versions;
+    const { before, mountPoints = [], reader } = this.#versions;
     if (!(await this.#hasParent(name))) return undefined;
-    const path = pathIn(root, name);
     try {
-      const stat = await lstat(path, { bigint: true });
-      const isStub = stat.isFile() && stat.size === 0n && !before.has(name);
-      if (isStub && mountPoints.includes(Buffer.from(name, "latin1").toString())) return undefined;
-      return await entryOf(path, stat, this.#signal);
+      const found = await reader.entryAt(name);
+      if (found === undefined) return undefined;
+      const { isEmptyFile = false, ...entry } = found;
+      const isStub = isEmptyFile && !before.has(name) && mountPoints.includes(Buffer.from(name, "latin1").toString());
+      return isStub ? undefined : entry;
     } catch (error) {
       if (hasErrno(error, "ENOENT") || hasErrno(error, "ENAMETOOLONG")) return undefined;
       throw error;

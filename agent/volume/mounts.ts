@@ -27,6 +27,7 @@ import type { StoredVolume } from "./types.ts";
 import { VolumeUsers } from "./users.ts";
 import { FILE_LABEL } from "../../proto/model/volume/bound-file.ts";
 import { updateBoundFile } from "./bound-file.ts";
+import { DIRECTORY_LABEL, changedAtOf } from "../../proto/model/volume/directory.ts";
 
 interface MountDeps {
   readonly catalog: VolumeCatalog;
@@ -73,7 +74,16 @@ export class VolumeMounts {
       if (record !== undefined && stack !== undefined) checkStack(record, stack);
     }
     const written = named.flatMap(({ name, readOnly }) => (readOnly === true ? [] : name));
-    await this.#users.put({ containerId, task, volumes, written, isOneOff, hasEnded: false });
+    const changes = named.flatMap(({ change }) => change?.atMs ?? []);
+    await this.#users.put({
+      containerId,
+      task,
+      volumes,
+      written,
+      ...(changes.length > 0 && { changes }),
+      isOneOff,
+      hasEnded: false,
+    });
     for (const name of required) await this.#catalog.withLock(name, () => this.#require(name), signal);
     for (const name of volumes) await this.#passGate(name, signal);
     const dirs = [];
@@ -184,9 +194,10 @@ export class VolumeMounts {
       await this.#catalog.save({ ...record, mountpoint });
     const data = mountpoint ?? join(path, DATA);
     const { isMounted } = backend;
-    if (fileSeed !== undefined) await updateBoundFile(data, fileSeed, signal);
+    if (fileSeed !== undefined) await updateBoundFile(data, { ...fileSeed, restoredAtMs: changedAtOf(record) }, signal);
     const isShared = this.#users.of(name).some((user) => !user.hasEnded && user.containerId !== containerId);
     const blocker = this.#users.unmanaged(name)?.task;
+    if (DIRECTORY_LABEL in record.labels) await this.#updateDirectory(use, { containerId, data }, signal);
     if (origin !== undefined) await this.#deps.refills.follow({ name, origin, isShared, blocker }, signal);
     if (use.createsSubpath === true && subpath !== "")
       await this.#deps.volumes.tool.createSubpath({ data, subpath }, signal);
@@ -196,5 +207,18 @@ export class VolumeMounts {
       signal,
     );
     return data;
+  }
+
+  async #updateDirectory(
+    { change, name, seed }: VolumeUse,
+    { containerId, data }: Readonly<Record<"containerId" | "data", string>>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const directory = { catalog: this.#catalog, name, data };
+    await (await import("./sent/journal.ts")).recover(directory);
+    if (change === undefined || seed === undefined || change.atMs <= changedAtOf(this.#catalog.find(name).record))
+      return;
+    const blocker = this.#users.unmanaged(name, containerId)?.task;
+    await (await import("./sent/change.ts")).applyChange(directory, { blocker, change, seed }, signal);
   }
 }

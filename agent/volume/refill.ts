@@ -13,26 +13,18 @@ import { shortList } from "../../proto/base/text.ts";
 import { isExternal } from "./backends.ts";
 import type { VolumeCatalog } from "./catalog.ts";
 import { exists, isEmpty } from "./content.ts";
-import {
-  type ImageFiles,
-  ORIGIN_LABEL,
-  digestOf,
-  listFiles,
-  listPath,
-  originIn,
-  readList,
-  writeList,
-} from "./image-files.ts";
-import { type MergePlan, applyMerge, asRollback, planMerge } from "./merge.ts";
+import { ORIGIN_LABEL, digestOf, listFiles, listPath, originIn, readList, writeList } from "./image-files.ts";
+import { type MergePlan, applyMerge, asRollback, imageVolume, planMerge } from "./merge.ts";
 import { DATA, type VolumeRecord } from "./record.ts";
 import { RENEWAL_LABEL, type StagedCopies } from "./staging.ts";
 import type { Renewal, Sharing, StoredVolume } from "./types.ts";
 import { mayHaveFilled } from "./unknown-origin.ts";
+import type { FileList } from "../../proto/model/volume/file-list.ts";
 
 const IMAGES_MAX = 10;
 const FILES_SHOWN_MAX = 3;
 /** With this list, a merge adds the files that the volume lacks, and any that differs is a conflict. */
-const NO_FILES: ImageFiles = new Map();
+const NO_FILES: FileList = new Map();
 /** The digest for an image whose files could not be listed. */
 const UNLISTED = "-";
 
@@ -58,7 +50,7 @@ interface RefillDeps {
 interface Unpacked {
   readonly origin: Origin;
   readonly root: string;
-  readonly files: ImageFiles;
+  readonly files: FileList;
 }
 
 /** Call its methods under the volume's lock. */
@@ -207,7 +199,7 @@ export class Refills {
 }
 
 /** Returns undefined if the list was left behind, as by a failover. */
-async function earlierFiles({ path, record }: StoredVolume, after: ImageFiles): Promise<ImageFiles | undefined> {
+async function earlierFiles({ path, record }: StoredVolume, after: FileList): Promise<FileList | undefined> {
   const { digest } = originIn(record);
   if (digest === "" || digest === UNLISTED) return NO_FILES;
   return (await readList({ path, digest })) ?? [NO_FILES, after].find((each) => digestOf(each) === digest);
@@ -215,10 +207,13 @@ async function earlierFiles({ path, record }: StoredVolume, after: ImageFiles): 
 
 function planFor(
   { path }: StoredVolume,
-  { before, image: { files: after, origin } }: { readonly before: ImageFiles; readonly image: Unpacked },
+  { before, image: { files: after, origin } }: { readonly before: FileList; readonly image: Unpacked },
   signal: AbortSignal,
 ): Promise<MergePlan> {
-  return planMerge({ before, after, root: join(path, DATA), mountPoints: mountPointsOf(origin) }, signal);
+  return planMerge(
+    { before, after, reader: imageVolume(join(path, DATA), signal), mountPoints: mountPointsOf(origin) },
+    signal,
+  );
 }
 
 function cannotFollow({ name }: VolumeRecord, { isInherited, path }: Origin, why: string): string {

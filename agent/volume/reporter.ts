@@ -10,11 +10,12 @@ import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { DispatcherService } from "../../proto/gen/dispatcher.ts";
 import type { StreamFrame } from "../../proto/gen/streams.ts";
-import type { NeededVolumesResponse, VolumeReport, VolumesOpen } from "../../proto/gen/volumes.ts";
+import type { NeededVolumesResponse, VolumeReport, VolumesOpen, DirectoryQuery } from "../../proto/gen/volumes.ts";
 import { VOLUME_PAGE_MAX } from "../../proto/model/volume/volume.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
 import { VolumeInventory } from "./inventory.ts";
 import type { LocalVolumes } from "./local.ts";
+import type { FetchSeed } from "./seed.ts";
 
 const CHECK_EVERY_MS = 5_000;
 const REPORT_MS_MAX = 10_000;
@@ -30,6 +31,7 @@ type Stored = ReadonlyMap<string, VolumeReport>;
 
 interface ReporterOptions {
   readonly volumes: LocalVolumes;
+  readonly fetchSeed: FetchSeed;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -51,7 +53,11 @@ export class VolumeReporter {
   }
 
   readonly serve = (open: VolumesOpen, signal: AbortSignal): AsyncIterable<StreamFrame> =>
-    this.#inventory.list(open, signal);
+    open.directory === undefined ? this.#inventory.list(open, signal) : this.#compare(open.directory, signal);
+
+  async *#compare(query: DirectoryQuery, signal: AbortSignal): AsyncGenerator<StreamFrame, void, undefined> {
+    yield* (await import("./sent/compare.ts")).answerQuery(this.#options, query, signal);
+  }
 
   /** Reports for one session, until the signal aborts. */
   async run(leader: Leader, sessionId: string, signal: AbortSignal): Promise<void> {

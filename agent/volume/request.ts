@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { ImageDirectory } from "../../native/index.ts";
 import { SwarmError, invalid, preconditionError, unlessInvalid } from "../../proto/base/errors.ts";
 import { sha256Hex } from "../../proto/base/sha256.ts";
-import type { MountedImage } from "../../proto/gen/specs.ts";
+import type { FilesChange, MountedImage } from "../../proto/gen/specs.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { isPlugin } from "../../proto/model/volume/drivers.ts";
 import { FAILOVER_OPTION, hasOnlySizedOptions, sizedOptions } from "../../proto/model/volume/sized.ts";
@@ -21,6 +21,8 @@ export interface VolumeRequest {
   readonly options: Readonly<Record<string, string>>;
   /** What a new volume is created with. */
   readonly seed?: VolumeSeed | undefined;
+  /** Brings an existing volume up to the seed. */
+  readonly change?: FilesChange | undefined;
 }
 
 export interface VolumeSeed extends MountedImage {

@@ -5,7 +5,7 @@ import { type VolumeTool, syncFileSystem } from "../../native/index.ts";
 import { assert } from "../../proto/base/assert.ts";
 import { isSwarmError, preconditionError, rewrap } from "../../proto/base/errors.ts";
 import type { MountedImage } from "../../proto/gen/specs.ts";
-import { SEED_LABEL } from "../../proto/model/volume/directory.ts";
+import { LIST_LABEL, SEED_LABEL } from "../../proto/model/volume/directory.ts";
 import { sizedOptions } from "../../proto/model/volume/sized.ts";
 import { countContents } from "./backup/contents.ts";
 import { restoredVolume } from "./backup/manifest.ts";
@@ -13,6 +13,8 @@ import type { RoomDeps } from "./backup/room.ts";
 import { DATA } from "./record.ts";
 import { type VolumeSeed, checkStack } from "./request.ts";
 import type { JobHandler, StoredVolume, VolumeCopies, VolumeTemplate } from "./types.ts";
+import { digestOf, writeList } from "./image-files.ts";
+import { listOfSeed } from "./sent/lists.ts";
 
 export interface SeedDeps {
   readonly volumes: RoomDeps & { readonly copies: VolumeCopies; readonly tool: VolumeTool };
@@ -32,12 +34,17 @@ export async function stageSeed(
   const { labels, name, options } = template;
   try {
     if (layers === undefined) throw preconditionError("the volume was removed while the task was being prepared");
+    const list = await listOfSeed(layers[0] ?? "", signal);
+    if (list.isPartial)
+      throw preconditionError('the last deploy sent only edits: restore a backup, or run "tsswarm up"');
+    const sent = new Map(list.files);
     await staging.remove(id, signal);
     const staged = await staging.staged(id, {
       name,
       options,
-      labels: { ...labels, [SEED_LABEL]: files?.content ?? "" },
+      labels: { ...labels, [SEED_LABEL]: files?.content ?? "", [LIST_LABEL]: digestOf(sent) },
     });
+    await writeList(staged.path, sent);
     const data = join(staged.path, DATA);
     const isSized = sizedOptions(options) !== undefined;
     if (isSized) await (await volumes.sized()).emptyStaged(staged, signal);

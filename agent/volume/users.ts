@@ -16,6 +16,8 @@ export interface VolumeUser {
   readonly volumes: readonly string[];
   /** Those that it can write to. Absent means all. */
   readonly written?: readonly string[];
+  /** `FilesChange.at_ms` of its mounts. */
+  readonly changes?: readonly number[];
   readonly hasEnded: boolean;
   readonly isOneOff?: boolean | undefined;
 }
@@ -88,9 +90,10 @@ export class VolumeUsers {
   }
 
   /** A running container that no update stops. */
-  unmanaged(volume: string): VolumeUser | undefined {
+  unmanaged(volume: string, except = ""): VolumeUser | undefined {
     return this.of(volume).find(
-      (user) => !user.hasEnded && (user.isOneOff === true || this.#kept.has(user.containerId)),
+      (user) =>
+        !user.hasEnded && user.containerId !== except && (user.isOneOff === true || this.#kept.has(user.containerId)),
     );
   }
 

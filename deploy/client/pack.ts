@@ -44,10 +44,10 @@ export async function* pack({ path, name }: Location): AsyncGenerator<Uint8Array
 /** Yields in a stable order, parents first. `linked` holds the first name of each hard-linked file. */
 export async function* membersOf(
   { path, name }: Location,
-  excludedNames: ReadonlySet<string> = new Set(),
+  isExcluded: (name: string) => boolean = () => false,
   linked: Map<string, string> = new Map(),
 ): AsyncGenerator<HostMember> {
-  if (excludedNames.has(name)) return;
+  if (isExcluded(name)) return;
   const file = Buffer.from(path, "latin1");
   const found = await lstat(file);
   const { uid, gid, mtimeMs } = found;
@@ -57,7 +57,7 @@ export async function* membersOf(
     const prefix = name === "" ? "" : `${name}/`;
     if (name !== "") yield { ...member, path: prefix, type: "5" };
     for (const child of (await readdir(file, "latin1")).sort())
-      yield* membersOf({ path: `${path}/${child}`, name: prefix + child }, excludedNames, linked);
+      yield* membersOf({ path: `${path}/${child}`, name: prefix + child }, isExcluded, linked);
   } else if (found.isSymbolicLink()) {
     yield { ...member, type: "2", mode: 0o777, linkPath: linuxPath(await readlink(file, "latin1")) };
   } else if (found.isFile()) {

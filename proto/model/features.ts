@@ -232,6 +232,21 @@ export const FEATURES: readonly Feature[] = [
   },
   {
     level: 5,
+    what: "sending a project's edits",
+    fields: ["TaskSpec.container.mounts.filesChange?", "DeploymentStep.sentFiles", "VolumeJob.work.settle"],
+    otherwise: "refuse",
+    onNodes: true,
+  },
+  {
+    level: 5,
+    what: "remembering up --keep",
+    fields: ["TaskSpec.container.mounts.keptPaths?"],
+    otherwise: "leave out at first",
+  },
+  // An older manager drops it, and the node reports it again in its next session.
+  { level: 5, what: "a directory's last change", fields: ["Volume.directory.changedAtMs?"], otherwise: "store" },
+  {
+    level: 5,
     what: "a volume for a project's writable file",
     fields: [],
     word: { list: "TaskSpec.container.mounts.volumeLabels.tsswarm-file", pattern: /^/ },

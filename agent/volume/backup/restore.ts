@@ -1,14 +1,14 @@
 // The restore job: extracts a backup into a staged copy, which the leader then activates.
 
-import { dirname } from "node:path";
 import { startConfined } from "../../../native/index.ts";
 import { assert } from "../../../proto/base/assert.ts";
 import { isSwarmError, preconditionError, rewrap } from "../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import type { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
 import type { StoredBackup } from "../../../proto/model/volume/repository.ts";
-import { kindOf } from "../backends.ts";
-import { LIST_BYTES_MAX, unpackList } from "../carried-list.ts";
+import { unpackList } from "../carried-list.ts";
+import { LIST_BYTES_MAX } from "../../../proto/model/volume/sent-files.ts";
+import { withoutEarlierChanges } from "../../../proto/model/volume/directory.ts";
 import { checkStack } from "../request.ts";
 import { despitePrune } from "../restic/pack-index.ts";
 import { LONG, type Remote, type Restic } from "../restic/restic.ts";
@@ -101,18 +101,17 @@ async function downloadOnce(
     if (fillsHoles) await digHoles(dir, signal);
     return "done";
   };
-  const template = restoredVolume(job.volume, manifest, work);
+  const template = withoutEarlierChanges(restoredVolume(job.volume, manifest, work), job.meta?.createdAtMs ?? 0);
   const needBytes = fillsHoles ? sizeBytes : manifest.allocatedBytes;
   const filling = { stagedId: work.stagedId, template, needBytes, worstBytes: sizeBytes, entries, fill };
-  const { dir, warnings } = await fillStaged(deps, filling, signal).catch((error: unknown) => {
+  const { dir, path, warnings } = await fillStaged(deps, filling, signal).catch((error: unknown) => {
     if (!fillsHoles || !isSwarmError(error, "ResourceExhausted")) throw error;
     const hint = "restic 0.15 or later would need no space for the holes of sparse files";
     throw rewrap(error, `${error.message}; ${hint}`);
   });
-  // A volume with a size never gets another image's files.
-  if (manifest.hasList === true && kindOf(template) === "directory") {
+  if (manifest.hasList === true) {
     const list = await dump(remote, { id, file: LIST_FILE, bytesMax: LIST_BYTES_MAX }, signal);
-    await unpackList(list, { path: dirname(dir) });
+    await unpackList(list, { path });
   }
   return { dir, result: { doneBytes: sizeBytes, totalBytes: sizeBytes, snapshotId: id, warnings } };
 }

@@ -36,6 +36,8 @@ interface Filling {
 }
 
 interface Filled {
+  /** The staged copy's directory. */
+  readonly path: string;
   readonly dir: string;
   readonly warnings: readonly WarningText[];
 }
@@ -45,13 +47,14 @@ export async function fillStaged(deps: RoomDeps, filling: Filling, signal: Abort
   const { fill, needBytes, stagedId, template } = filling;
   const capacityBytes = sizedOptions(template.options)?.capacityBytes;
   if (capacityBytes !== undefined) return fillSized(deps, { ...filling, capacityBytes }, signal);
-  const dir = join((await deps.staging.staged(stagedId, template)).path, DATA);
+  const { path } = await deps.staging.staged(stagedId, template);
+  const dir = join(path, DATA);
   await removeLargeTree(dir);
   await mkdir(dir);
   await deps.staging.checkSpace(needBytes, `volume ${template.name}`);
   if ((await fill(dir)) === "full") throw nodeIsFull(template);
   await syncFileSystem(dir, signal);
-  return { dir, warnings: [] };
+  return { dir, path, warnings: [] };
 }
 
 /** Only an attempt shows whether a nearly full volume fits into its own size again. */
@@ -82,7 +85,7 @@ async function fillSized(
     const dir = await sized.emptyStaged(staged, signal);
     if ((await fill(dir)) === "full") continue;
     await syncFileSystem(dir, signal);
-    if (triedBytes === capacityBytes) return { dir, warnings: [] };
+    if (triedBytes === capacityBytes) return { dir, path: staged.path, warnings: [] };
     const fitBytes = Math.max(capacityBytes, roomFor((await countContents(dir, signal)).allocatedBytes));
     const fileBytes = Math.max(fitBytes, RESIZED_BYTES_MIN);
     let sizeBytes = Math.min(fitBytes, triedBytes);
@@ -97,7 +100,7 @@ async function fillSized(
       "volume-grown",
       `volume ${template.name} now has size ${printBytes(sizeBytes)}, because the restored files do not fit into ${printBytes(capacityBytes)}`,
     );
-    return { dir, warnings: sizeBytes > capacityBytes ? [grown] : [] };
+    return { dir, path: staged.path, warnings: sizeBytes > capacityBytes ? [grown] : [] };
   }
   throw nodeIsFull(template);
 }

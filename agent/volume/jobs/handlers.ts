@@ -42,6 +42,7 @@ const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler
     (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies, leases.grantor).activate,
   retire: async ({ leases, volumes }) =>
     (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies, leases.grantor).retire,
+  settle: async (deps) => (await import("../sent/settle-job.ts")).settleHandler(deps),
   reserve: async ({ volumes }) => (await import("../reserve-job.ts")).reserveHandler(volumes),
   remove: async (deps) => (await import("../remove-job.ts")).removeHandler(deps),
   removeImages: async (deps) => (await import("../remove-job.ts")).removeImagesHandler(deps.removeImages),

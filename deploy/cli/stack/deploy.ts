@@ -28,8 +28,6 @@ export interface DeployFlags
 
 export async function deploy(context: Context, source: StackDeployRequest, flags: DeployFlags): Promise<void> {
   const request = requestOf(context, source, flags);
-  // Only this process sends the deploy after replacing a volume, so a closed terminal must not end it in between.
-  if (flags.plan !== true && (flags.replace ?? []).length > 0) context.outliveOutput?.();
   if (flags.plan !== true) return showDeployment(context, (on) => deployStack(context, request, on), flags.quiet);
   await showDeployment(context, async (on) => {
     const { steps } = await planStack(context, request, on);

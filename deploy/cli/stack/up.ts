@@ -24,7 +24,7 @@ export function addUp(command: Command, context: Context): void {
     .addOption(new Option("--build", "Build images, which is the default").hideHelp())
     .addOption(new Option("--wait", "Wait for the services, even with --detach").hideHelp())
     .addOption(new Option("--prune", "The same as --remove-orphans").hideHelp())
-    .option("--keep <list>", "Keep the cluster's copy of a writable directory or file, despite local edits", collect)
+    .option("--keep <list>", "Keep the cluster's copy of a path in a writable bind, despite local edits", collect)
     .option("--no-build", "Do not build images")
     .addOption(
       new Option("--pull <string>", 'Use "always" to upgrade the images whose tags have moved').choices([
@@ -34,11 +34,7 @@ export function addUp(command: Command, context: Context): void {
     )
     .option("-V, --renew-anon-volumes", "Delete the data of anonymous volumes, which start again from the image")
     .option("--remove-orphans", "Remove services that are not in the Compose file or its enabled profiles")
-    .option(
-      "--replace <list>",
-      "Replace the cluster's copy of a writable directory or file with the local one",
-      collect,
-    )
+    .option("--replace <list>", "Replace the cluster's copy of a path in a writable bind with the local one", collect)
     .action(async (flags: ProjectFlags & { readonly keep?: readonly string[]; readonly wait?: boolean }) => {
       const { build = true, prune = flags.removeOrphans, wait = false } = flags;
       const { deploy } = await import("./deploy.ts");

@@ -38,6 +38,8 @@ export function readMount(given: Fields): Mount {
     volumeSubpath: volume.string("Subpath"),
     volumeCreateSubpath: undefined,
     volumeSeed: undefined,
+    filesChange: undefined,
+    keptPaths: undefined,
     volumeStack: undefined,
     volumeShared: undefined,
     volumeSingleCopy: undefined,

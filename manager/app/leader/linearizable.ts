@@ -43,6 +43,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "listClusterVolumes",
   "listStackVolumes",
   "listDirectoryVolumes",
+  "compareDirectory",
   "listVolumeOperations",
   "listOperations",
   "getOperation",

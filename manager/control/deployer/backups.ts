@@ -29,6 +29,7 @@ import { Review, stackOf } from "./review.ts";
 const OWN_METHODS = [
   "cancelRestoreTest",
   "cancelVolumeRestore",
+  "compareDirectory",
   "dismissBackupAlerts",
   "listBackupDestinations",
   "listBackups",

@@ -65,6 +65,8 @@ const MOUNT_RULES: Rules<Mount> = {
   volumeSubpath: "any",
   volumeCreateSubpath: "any",
   volumeSeed: fields(IMAGE_RULES),
+  filesChange: "any",
+  keptPaths: "any",
   image: fields(IMAGE_RULES),
 };
 

@@ -13,7 +13,7 @@ import type {
   Ulimit,
 } from "../../../proto/gen/specs.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
-import { type Mask, each, hiddenList, hiddenText, hiddenValues, maskOf } from "./mask.ts";
+import { type Mask, each, hiddenList, hiddenText, hiddenValues, maskOf, omitted } from "./mask.ts";
 
 const HEALTH_KINDS: readonly string[] = ["NONE", "CMD", "CMD-SHELL"];
 
@@ -44,7 +44,7 @@ const mount = maskOf<Mount>()(
     "sharedStorage",
     "volumeStaysPlain",
   ],
-  { volumeOptions: hiddenValues, image: mountedImage, volumeSeed: mountedImage },
+  { volumeOptions: hiddenValues, image: mountedImage, volumeSeed: mountedImage, filesChange: omitted, keptPaths: omitted },
 );
 
 const healthcheck = maskOf<HealthConfig>()(["intervalMs", "timeoutMs", "retries", "startPeriodMs", "startIntervalMs"], {

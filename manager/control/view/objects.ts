@@ -220,6 +220,7 @@ export const step: Mask<DeploymentStep> = maskOf<DeploymentStep>()(
     specInterrupted: omitted,
     pauseInterrupted: omitted,
     sharedWith: () => [],
+    sentFiles: () => [],
     inheritsMetadata: omitted,
     maintenance: omitted,
     backups: omitted,

@@ -2,7 +2,11 @@
 
 import { invalid, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import { ListedBackup, type RestoreVolumeResponse } from "../../../proto/gen/backup-control.ts";
-import type { DirectoryVolume, ReplaceVolumeRequest } from "../../../proto/gen/volumes.ts";
+import type {
+  DirectoryVolume,
+  ListDirectoryVolumesResponse,
+  ReplaceVolumeRequest,
+} from "../../../proto/gen/volumes.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
@@ -12,6 +16,9 @@ import { isHome } from "../../mechanisms/volumes/copies.ts";
 import { nodesOf } from "../../mechanisms/volumes/obstacle.ts";
 import { checkSeed } from "../../mechanisms/validation/mounts.ts";
 import type { BackupDeps } from "./types.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { removedSpecs } from "../../lifecycle/services/data-changes.ts";
+import { deployedServices } from "../../persistence/store/lookups.ts";
 
 export function directoryVolumes({ backupAccess }: BackupDeps, view: ReadTx, stack: string): DirectoryVolume[] {
   const stackOf = backupAccess?.stacksOf(view);
@@ -22,8 +29,30 @@ export function directoryVolumes({ backupAccess }: BackupDeps, view: ReadTx, sta
     // A copy that is being activated has not been reported yet, so the one that it replaces stands in.
     const candidates = current.some(({ activation }) => activation) ? [...current, ...copies] : current;
     const directory = candidates.find((copy) => copy.name === name && copies.includes(copy))?.directory;
-    return directory === undefined ? [] : { name, ...directory };
+    const nodeIds = current.map(({ nodeId }) => nodeId);
+    return directory === undefined ? [] : { name, path: directory.path, content: directory.content, nodeIds };
   });
+}
+
+/** What the stack's earlier deploys mean for the next one. `volumes` are those that the caller may see. */
+export function earlierChoices(
+  { clock }: BackupDeps,
+  view: ReadTx,
+  { stack, volumes }: { readonly stack: string; readonly volumes: readonly string[] },
+): Pick<ListDirectoryVolumesResponse, "kept" | "nextChangeMs"> {
+  const live = deployedServices(view).flatMap(({ spec }) => (spec.labels[STACK_LABEL] === stack ? spec : []));
+  const mounts = (live.length > 0 ? live : removedSpecs(view, stack))
+    .flatMap(({ task }) => task.container.mounts)
+    .filter(({ source }) => volumes.includes(source));
+  const times = [
+    ...mounts.map(({ filesChange }) => filesChange?.atMs ?? 0),
+    ...volumes.flatMap((name) => view.volumes.byName(name)).map(({ directory }) => directory?.changedAtMs ?? 0),
+  ];
+  return {
+    kept: Object.fromEntries(mounts.flatMap(({ keptPaths, source }) => (keptPaths ? [[source, keptPaths]] : []))),
+    // Undoing a change takes the millisecond after it.
+    nextChangeMs: times.reduce((latest, atMs) => Math.max(latest, atMs + 2), Math.floor(clock.now())),
+  };
 }
 
 export function replaceVolume(deps: BackupDeps, tx: WriteTx, request: ReplaceVolumeRequest): RestoreVolumeResponse {

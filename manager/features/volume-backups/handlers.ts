@@ -27,7 +27,7 @@ import { paged } from "../../mechanisms/calls/handlers.ts";
 import { findNode } from "../../lifecycle/nodes/nodes.ts";
 import type { NodeQueryDeps } from "../../mechanisms/calls/query-nodes.ts";
 import { addDestination, listDestinations, removeDestination, updateDestination } from "./destinations.ts";
-import { directoryVolumes, replaceVolume } from "./directories.ts";
+import { directoryVolumes, earlierChoices, replaceVolume } from "./directories.ts";
 import {
   findDestination,
   findDestinations,
@@ -43,6 +43,7 @@ import { setSchedule } from "../../lifecycle/services/backup-schedules.ts";
 import type { BackupDeps } from "./types.ts";
 import { watchBackup } from "./watch.ts";
 import { boundFiles } from "./bound-files.ts";
+import { compareDirectory } from "./compare-directory.ts";
 
 type BackupMethod = Extract<
   keyof ClusterControl,
@@ -52,6 +53,7 @@ type BackupMethod = Extract<
   | "restoreVolume"
   | "restoreVolumes"
   | "listDirectoryVolumes"
+  | "compareDirectory"
   | "replaceVolume"
 >;
 
@@ -72,8 +74,11 @@ export function backupHandlers(deps: BackupDeps & NodeQueryDeps): Pick<ClusterCo
     restoreVolumes: (request, { signal }) => restoreVolumes(deps, request, signal),
     listDirectoryVolumes: async ({ ref: stack }, { signal }) => {
       const view = store.view();
-      return { volumes: directoryVolumes(deps, view, stack), files: await boundFiles(deps, { stack, view }, signal) };
+      const [volumes, files] = [directoryVolumes(deps, view, stack), await boundFiles(deps, { stack, view }, signal)];
+      const names = [...volumes.map(({ name }) => name), ...files.map(({ volume }) => volume)];
+      return { volumes, files, ...earlierChoices(deps, view, { stack, volumes: names }) };
     },
+    compareDirectory: (request, { signal }) => compareDirectory(deps, request, signal),
     replaceVolume: (request) => store.update((tx) => replaceVolume(deps, tx, request)),
     cancelVolumeRestore: ({ ref }, { signal }) => cancelRestore(deps, ref, signal),
     startRestoreTest: (request, { signal }) => startRestoreTest(deps, request, signal),

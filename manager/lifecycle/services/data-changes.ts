@@ -84,6 +84,7 @@ export function dataRecordOf(spec: Spec): ServiceSpec {
   const { image, mounts: all } = spec.task.container;
   const mounts = all.map((mount) => {
     const {
+      keptPaths,
       readOnly,
       source,
       target,
@@ -92,7 +93,15 @@ export function dataRecordOf(spec: Spec): ServiceSpec {
       volumeSubpath,
     } = mount;
     if (isKeptVolume(mount)) return mount;
-    return Mount.create({ readOnly, source, target, type, volumeSubpath, volumeOptions: device ? { device } : {} });
+    return Mount.create({
+      keptPaths,
+      readOnly,
+      source,
+      target,
+      type,
+      volumeSubpath,
+      volumeOptions: device ? { device } : {},
+    });
   });
   const kept: readonly Mount[] = mounts.filter((mount) => storageKindOf(mount) !== "none");
   const container = { image, mounts: kept };

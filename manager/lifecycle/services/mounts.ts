@@ -10,6 +10,7 @@ import { canDeclareSharing, isShareable, withSharingOf } from "../../../proto/mo
 import { hasPlainStorage } from "../../../proto/model/volume/sized.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 import { currentCopies } from "../../mechanisms/volumes/backups/source.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 
 export function withEffectiveMounts(
   requested: NormalizedServiceSpec,
@@ -49,8 +50,8 @@ export function earlierVolumeMounts({ source }: Mount, before: NormalizedService
 }
 
 /**
- * Keeps the `volumeSeed` and `volumeCreateSubpath` of `before` where the request leaves them out. Docker's API sends
- * neither field, and `tsswarm up` sends no seed for a volume that exists.
+ * Keeps what `before` has about a project's files where the request leaves it out. Docker's API sends none of it, and
+ * `tsswarm up` sends no seed without edits. Throws FailedPrecondition if the request's edits are older than the service's.
  */
 export function withEarlierSeeds(
   view: ReadTx,
@@ -59,11 +60,24 @@ export function withEarlierSeeds(
 ): NormalizedServiceSpec {
   const withEarlier = (mount: Mount): Mount => {
     const [earlier] = mount.type === Mount_Type.VOLUME ? earlierVolumeMounts(mount, before) : [];
-    if (earlier === undefined) return mount;
-    const keepsSeed = mount.volumeCreateSubpath === undefined || currentCopies(view, mount.source).length > 0;
-    const volumeSeed = mount.volumeSeed ?? (keepsSeed && hasPlainStorage(mount) ? earlier.volumeSeed : undefined);
+    const kept = mount.keptPaths ?? earlier?.keptPaths;
+    const keptPaths = kept?.subpaths.length === 0 ? undefined : kept;
+    if (earlier === undefined) return mount.keptPaths === undefined ? mount : { ...mount, keptPaths };
     const same = earlierVolumeMounts(mount, before).find(({ target }) => target === mount.target);
-    return { ...mount, volumeSeed, volumeCreateSubpath: mount.volumeCreateSubpath ?? same?.volumeCreateSubpath };
+    const last = same ?? earlier;
+    if ((mount.filesChange?.atMs ?? Infinity) < (last.filesChange?.atMs ?? 0))
+      throw preconditionError(`another deploy has sent files to volume ${mount.source} meanwhile: deploy again`);
+    const exists = currentCopies(view, mount.source).length > 0;
+    const keepsSeed = mount.volumeSeed === undefined && (mount.volumeCreateSubpath === undefined || exists);
+    const { filesChange, volumeSeed } = keepsSeed && hasPlainStorage(mount) ? last : mount;
+    const isSameSeed = volumeSeed?.digest === last.volumeSeed?.digest && volumeSeed !== undefined;
+    return {
+      ...mount,
+      volumeSeed,
+      filesChange: filesChange ?? (isSameSeed ? last.filesChange : undefined),
+      keptPaths,
+      volumeCreateSubpath: mount.volumeCreateSubpath ?? same?.volumeCreateSubpath,
+    };
   };
   return withMounts(spec, spec.task.container.mounts.map(withEarlier));
 }

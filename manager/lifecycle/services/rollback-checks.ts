@@ -13,6 +13,7 @@ import { checkScalable } from "../../mechanisms/validation/autoscale.ts";
 import { checkSidecars } from "./sidecars.ts";
 import { checkNotSplit } from "./split-data.ts";
 import { checkNoCopyDropped } from "./dropped-copies.ts";
+import { DIRECTORY_LABEL } from "../../../proto/model/volume/directory.ts";
 
 interface Rollback {
   readonly service: NormalizedService;
@@ -31,8 +32,27 @@ export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }:
   checkNotSplit(tx, { before: service, spec });
   checkNoCopyDropped(tx, service, spec);
   checkOnlyWriter({ before: { view: tx, service }, after: { view: tx, service: { ...service, spec } } }, []);
+  checkSameFiles({ service, to: spec });
   checkRollbackImage(deps, { from: service.spec, to: spec });
   return spec;
+}
+
+/** Only a deployment undoes the edits that it sent. What `--replace` sent counts as data, which a rollback leaves alone. */
+function checkSameFiles({ service, to }: Rollback): void {
+  for (const mount of service.spec.task.container.mounts) {
+    const { filesChange: now, volumeLabels } = mount;
+    const earlier = to.task.container.mounts.find(
+      ({ source, target }) => source === mount.source && target === mount.target,
+    );
+    const path = volumeLabels[DIRECTORY_LABEL];
+    if (path === undefined || earlier === undefined || (now ?? earlier.filesChange) === undefined) continue;
+    const isSame = earlier.volumeSeed?.files?.content === mount.volumeSeed?.files?.content;
+    if (!isSame && (now?.replaces !== true || (earlier.filesChange?.atMs ?? 0) > now.atMs))
+      throw new SwarmError(
+        "FailedPrecondition",
+        `that version of service ${to.name} had other files in ${path}: check them out, and run "tsswarm up"`,
+      );
+  }
 }
 
 /** Returns undefined if the rollback is possible. */

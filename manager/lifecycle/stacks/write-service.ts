@@ -40,6 +40,7 @@ import { takeMaintenanceMode } from "./take-maintenance-mode.ts";
 import { yieldTo } from "./take-routes.ts";
 import { withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
 import { withRetentionOf } from "../../../proto/model/volume/schedule-warnings.ts";
+import { addedChanges, changesIn, isSameChange } from "../../mechanisms/volumes/sent-files.ts";
 
 export interface Writer {
   readonly tx: WriteTx;
@@ -73,11 +74,18 @@ export function writeService(writer: Writer, step: NormalizedStep): NormalizedSt
   const spec = withLateProtection(tx, writer.deployment, { id: step.objectId, spec: planned });
   const before = step.action === Action.CREATE ? undefined : existing(tx, step);
   const remembered = withRollbackSpec(tx, step);
+  const sentFiles = addedChanges({ before: before?.spec, spec });
+  // The change stops their tasks, so a rollback must know how many were running before.
+  for (const other of sentFiles.length === 0 ? [] : tx.deploymentSteps.byDeployment(step.deploymentId)) {
+    const carried = other.id === step.id ? [] : changesIn(other.service?.task?.container?.mounts ?? []);
+    if (carried.some((sent) => sentFiles.some((each) => isSameChange(each, sent))))
+      tx.deploymentSteps.update(withRollbackSpec(tx, other));
+  }
   const service = before === undefined ? created(writer, step, spec) : unpaused(tx, withSpec(tx, before, spec));
   takeClaims(writer, service, ({ state }) => state === StepState.WAITING);
   checkAgainstCluster(tx, { id: service.id, spec }, before);
   put(writer, takeMaintenanceMode(tx, writer.deployment.id, service), "stack deploy");
-  return { ...remembered, objectId: service.id, specVersion: service.specVersion, backups: spec.backups };
+  return { ...remembered, sentFiles, objectId: service.id, specVersion: service.specVersion, backups: spec.backups };
 }
 
 /** Restores the spec from before the deployment, recreating the service if it was removed. Returns its ID. */

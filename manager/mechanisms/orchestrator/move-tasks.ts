@@ -1,7 +1,7 @@
 // Does what volume moves (volumes/moves/) require of tasks. While the data is copied, each running task gets a
 // placeholder on the target. For the final copy the tasks are replaced by ones that wait for the move. Neither counts
 // as a restart. The waiting tasks keep the stopped version, because a newer one may be unable to return to the source.
-// `volume restore --stop` and conversions replace tasks in the same way.
+// `volume restore --stop`, conversions and deploys that send files replace tasks in the same way.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
@@ -9,7 +9,7 @@ import { isJob } from "../../../proto/model/service/mode.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { UPDATE_CAUSE } from "../../../proto/model/service/update-plan.ts";
 import { isOutdated } from "../../../proto/model/task/outdated.ts";
-import { isServing, wantsToRun } from "../../../proto/model/task/state.ts";
+import { TaskState, isServing, wantsToRun } from "../../../proto/model/task/state.ts";
 import {
   PLACEHOLDER_CAUSE,
   isBeforeCommit,
@@ -31,6 +31,7 @@ import { delayedUntil } from "./restart.ts";
 import { slotOf, wasAssigned } from "./slots.ts";
 import { type TaskVersion, isSuspended, versionAfter } from "./update/held-back.ts";
 import { retrySlot } from "./update/retry-slot.ts";
+import { changesIn, tasksOnOtherFiles } from "../volumes/sent-files.ts";
 
 interface Pair {
   readonly old: NormalizedTask;
@@ -43,6 +44,8 @@ export class MoveTasksPass implements Pass {
   readonly #newId: NewId;
   /** Task IDs. */
   readonly #placeholders = new Set<string>();
+  /** The IDs of the tasks that wait to start, and may change a volume's files when they do. */
+  readonly #senders = new Set<string>();
   #hasChanged = true;
 
   constructor(newId: NewId) {
@@ -52,14 +55,22 @@ export class MoveTasksPass implements Pass {
   observe(event: StoreEvent): void {
     this.#hasChanged = true;
     if (event.kind === "task" && isPlaceholder(event.object)) this.#placeholders.add(event.object.id);
+    if (event.kind !== "task") return;
+    const { desiredState, id, spec } = event.object;
+    const isSender = desiredState === TaskState.READY && changesIn(spec.container.mounts).length > 0;
+    if (isSender && event.action !== "remove") this.#senders.add(id);
+    else this.#senders.delete(id);
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
     if (!this.#hasChanged) return null;
     const run = { now, limit };
     const moves = tx.volumeMoves.all().filter((move) => isBeforeCommit(move) && move.startedAtMs > 0);
+    const senders = [...this.#senders].flatMap((id) => tx.tasks.get(id) ?? []);
     const isDone =
-      [...tasksToStop(tx), ...tasksBeforeSwap(tx)].every(({ id }) => this.#task(tx, { id }, run)) &&
+      [...tasksToStop(tx), ...tasksBeforeSwap(tx), ...tasksOnOtherFiles(tx, senders)].every(({ id }) =>
+        this.#task(tx, { id }, run),
+      ) &&
       moves.every((move) => tasksOnSource(tx, move).every(({ id }) => this.#task(tx, { id, move }, run))) &&
       [...this.#placeholders].every((id) => this.#placeholder(tx, { id, moves }, run)) &&
       tx.volumeMoves.all().every((move) => excludedFromTarget(tx, move).every((pair) => this.#admit(tx, pair, run)));

@@ -22,6 +22,7 @@ import { isInterrupted } from "./update/failure.ts";
 import { isMigrated } from "../../../proto/model/migrated.ts";
 import { exclusiveMounts } from "../../../proto/model/volume/storage.ts";
 import { DeploymentState } from "../../../proto/model/service/stack.ts";
+import { whyAwaitsFiles } from "../volumes/sent-files.ts";
 
 /** The spec defaults to the service's latest. */
 export interface NewTaskOptions {
@@ -102,7 +103,7 @@ function latestSpec({ jobStatus, spec: { task } }: NormalizedService): Normalize
 
 /** Whether another task must exit before this one may start, however long that takes. */
 export function mustWait(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
-  if (isPlaceholder(task)) return true;
+  if (isPlaceholder(task) || whyAwaitsFiles(tx, task) !== undefined) return true;
   return stopsBefore(tx, service, task) !== undefined || earlierWriters(tx, service, task).length > 0;
 }
 

@@ -75,7 +75,7 @@ function checkOwnOptions({ path, value: mount }: Field<Mount>): void {
       mount.volumeNoCopy ||
         isSet(mount.volumeLabels) ||
         isSet(mount.volumeOptions) ||
-        (mount.volumeSeed ?? mount.volumeCreateSubpath) !== undefined ||
+        (mount.volumeSeed ?? mount.volumeCreateSubpath ?? mount.filesChange ?? mount.keptPaths) !== undefined ||
         mount.volumeStack !== undefined ||
         `${mount.volumeDriver}${mount.volumeSubpath}` !== "",
     ],
@@ -160,6 +160,10 @@ function checkVolume({ path, value: mount }: Field<Mount>): void {
   } catch (error) {
     throw fieldError(path, `mount ${target}: ${errorText(error)}`);
   }
+  for (const value of [...(mount.filesChange?.untouched ?? []), ...(mount.keptPaths?.subpaths ?? [])])
+    checkText({ path: `${path}.files_change`, value }, PATH_LENGTH_MAX);
+  if (mount.filesChange !== undefined && mount.volumeSeed === undefined)
+    throw fieldError(path, `mount ${target}: a change to its files needs a seed`);
   if (mount.volumeSeed === undefined) return;
   checkSeed({ path: `${path}.volume_seed`, value: mount.volumeSeed });
   if (source === "" || isTemplate(source) || !hasPlainStorage(mount))

@@ -78,6 +78,7 @@ function storeReport(
       : report.directory && {
           path: report.directory.path.slice(0, PATH_LENGTH_MAX),
           content: report.directory.content.slice(0, HASH_LENGTH_MAX),
+          changedAtMs: report.directory.changedAtMs,
         };
   const hostStorage = tx.allows(HOST_PATH_HOMES) ? report.hostStorage : undefined;
   const fileExport = tx.allows(HOST_PATH_HOMES) ? limitedExport(report.fileExport) : undefined;

@@ -14,9 +14,7 @@ import { maintenanceOf } from "../../../proto/model/maintenance/state.ts";
 import { activeDeploymentSteps } from "./lookups.ts";
 import type { ReadTx } from "./tx.ts";
 import { isBoundFile } from "../../../proto/model/volume/bound-file.ts";
-
-/** A seed up to this size is retained, so that a lost volume can start again without `tsswarm up`. */
-const RETAINED_SEED_BYTES_MAX = 16 * 2 ** 20;
+import { RETAINED_SEED_BYTES_MAX } from "../../../proto/model/volume/directory.ts";
 
 export function* imageNeeds(
   view: ReadTx,
@@ -67,12 +65,14 @@ function* needsOf(
   }
 }
 
-/** Whether a large seed has filled the only copy that its volume will have. */
-function hasSpentSeed(view: ReadTx, { source, volumeSeed, volumeSingleCopy }: Mount): boolean {
+/** Whether the only copy that its volume will have, and the replicas of that, have got a large seed. */
+function hasSpentSeed(view: ReadTx, { filesChange, source, volumeSeed, volumeSingleCopy }: Mount): boolean {
   if (volumeSingleCopy !== true || (volumeSeed?.files?.sizeBytes ?? 0) <= RETAINED_SEED_BYTES_MAX) return false;
-  return view.volumes
-    .byName(source)
-    .some(
+  const copies = view.volumes.byName(source).filter(({ stale }) => !stale);
+  return (
+    copies.every(({ directory }) => (directory?.changedAtMs ?? 0) >= (filesChange?.atMs ?? 0)) &&
+    copies.some(
       ({ directory, hasData, homeOf, missing }) => directory !== undefined && hasData && homeOf.length > 0 && !missing,
-    );
+    )
+  );
 }

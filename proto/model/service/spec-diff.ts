@@ -129,10 +129,19 @@ function withReadableFiles(mount: Mount): object {
   const { digest = "", files, subpath = "" } = mount.image ?? {};
   if (files === undefined) {
     const seed = mount.volumeSeed?.files;
-    const version = isBoundFile(mount) ? seed?.content.slice(0, 12) : undefined;
+    const version = isBoundFile(mount) || mount.filesChange !== undefined ? seed?.content.slice(0, 12) : undefined;
+    const replaced = mount.filesChange?.replaces === true ? mount.filesChange.atMs : undefined;
     // The options and labels come last, because a line is hidden from them to its end.
     const { volumeLabels, volumeOptions, ...others } = mount;
-    return { ...others, volumeSeed: seed?.path, version, volumeOptions, volumeLabels };
+    return {
+      ...others,
+      volumeSeed: seed?.path,
+      filesChange: undefined,
+      version,
+      replaced,
+      volumeOptions,
+      volumeLabels,
+    };
   }
   const { privateCopy } = files;
   const version = digest === PLANNED_DIGEST ? "new" : digest.replace("sha256:", "").slice(0, 12);

@@ -11,7 +11,7 @@ import { hasRouteTargets } from "../routes/targets.ts";
 import { clusterAttachments } from "./networks.ts";
 import { TaskState } from "./state.ts";
 import { declaredMounts } from "../volume/anonymous.ts";
-import { boundFileVersion } from "../volume/bound-file.ts";
+import { boundFileVersion, isBoundFile } from "../volume/bound-file.ts";
 
 /** Whether the task can match the service's spec without being replaced. */
 export function isCurrentVersion(task: NormalizedTask, service: NormalizedService): boolean {
@@ -70,6 +70,8 @@ function comparable(spec: NormalizedTaskSpec): object {
     volumeStaysPlain: undefined,
     volumeSeed: boundFileVersion(mount),
     volumeCreateSubpath: undefined,
+    keptPaths: undefined,
+    filesChange: isBoundFile(mount) ? undefined : mount.filesChange,
   }));
   // The owner of a secret's source file differs between the checkouts that deploy a stack.
   const secrets = spec.container.secrets.map((each) => ({

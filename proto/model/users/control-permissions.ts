@@ -69,6 +69,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   restoreVolume: ["deploy", "volume restore", "backups"],
   restoreVolumes: ["deploy", "volume restore", "backups"],
   listDirectoryVolumes: ["deploy", "up", "stacks"],
+  compareDirectory: ["deploy", "up", "stacks"],
   replaceVolume: ["deploy", "up", "stacks"],
   cancelVolumeRestore: ["deploy", "volume restore", "backups"],
   startRestoreTest: ["deploy", "volume restore", "backups"],

@@ -1,7 +1,36 @@
 // Directory volumes, which `tsswarm up` creates for a project's writable directories. Labels describe them, because
 // labels follow the data through moves, replicas and backups.
 
+import { isWithin } from "../../base/path.ts";
+import type { FilesChange, Mount } from "../../gen/specs.ts";
+import { FILE_LABEL } from "./bound-file.ts";
+
 /** The directory's path in the project: "./data". Mounts set it. */
 export const DIRECTORY_LABEL = "tsswarm.directory";
-/** `ProjectFiles.content` of the seed that last filled the volume. Its node sets it. */
+/** `ProjectFiles.content` of the seed that the volume last got. Its node sets this label and the following ones. */
 export const SEED_LABEL = "tsswarm.directory.seed";
+/** The digest of the list of that seed's files. */
+export const LIST_LABEL = "tsswarm.directory.list";
+/** `FilesChange.at_ms` of the last change that the volume got. An undone change counts as one millisecond later. */
+export const CHANGE_LABEL = "tsswarm.directory.change";
+
+/** A larger seed is removed once its volume has it, and later ones hold only the edits. */
+export const RETAINED_SEED_BYTES_MAX: number = 16 * 2 ** 20;
+
+export function changedAtOf({ labels }: { readonly labels: Readonly<Record<string, string>> }): number {
+  return Number(labels[CHANGE_LABEL]) || 0;
+}
+
+/** For a restored volume, whose data a `--replace` that its services still carry must not delete again. */
+export function withoutEarlierChanges<T extends { readonly labels: Readonly<Record<string, string>> }>(
+  volume: T,
+  atMs: number,
+): T {
+  if (!(DIRECTORY_LABEL in volume.labels || FILE_LABEL in volume.labels)) return volume;
+  return { ...volume, labels: { ...volume.labels, [CHANGE_LABEL]: String(Math.max(atMs, changedAtOf(volume))) } };
+}
+
+/** Whether a task with this mount of the change's volume would notice it. */
+export function seesChange({ volumeSubpath }: Pick<Mount, "volumeSubpath">, { untouched }: FilesChange): boolean {
+  return !untouched.some((subpath) => isWithin(volumeSubpath, subpath));
+}

@@ -1,9 +1,9 @@
 // Plans or deploys a stack: loads and prepares it, and sends it to the managers, which run the deployment.
 
-import { hasReason, invalid, preconditionError } from "../../../../proto/base/errors.ts";
+import { hasReason, invalid } from "../../../../proto/base/errors.ts";
 import { systemRandom } from "../../../../proto/base/random.ts";
 import type { WarningText } from "../../../../proto/base/warning.ts";
-import type { DeployStackResponse, PlannedStep } from "../../../../proto/gen/stacks.ts";
+import type { PlannedStep } from "../../../../proto/gen/stacks.ts";
 import { newId } from "../../../../proto/model/ids.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { routesOf } from "../../../../proto/model/routes/routes.ts";
@@ -14,7 +14,7 @@ import { type OnProgress, type OperationClient, reportWarnings } from "../../ope
 import { withCheckedProject } from "../project/claim.ts";
 import type { ImageKept } from "../service/images.ts";
 import { prepareUp } from "../up/prepare.ts";
-import { replaceAndSend, replacementText } from "../up/replace.ts";
+import { replacementText } from "../up/choices.ts";
 import type { FilesStored } from "../up/types.ts";
 import { deployedServices } from "./deployed.ts";
 import { type PrepareRequest, type PreparedStack, type StackOptions, prepareStack } from "./prepare.ts";
@@ -78,20 +78,13 @@ export async function deployStack(
     replaces: request.replaces,
     noRollback: !rollback,
   };
-  if (replacements.length > 0) {
-    // A replacement cannot be undone, and the stack may have changed while the user answered. So the managers first
-    // check the deploy with the options that it will have.
-    const now = await sendStack(client, spec, { ...options, dryRun: true, requireIdle: true }, () => undefined);
-    if (now.dataChanges !== undefined && now.dataChanges !== dataChanges)
-      throw preconditionError(`stack ${name} changed while you were confirming, so nothing was replaced: try again`);
-  }
-  const send = (): Promise<DeployStackResponse> =>
-    sendStack(client, spec, { ...options, requestId }, onProgress).catch(async (error: unknown) => {
+  const response = await sendStack(client, spec, { ...options, requestId }, onProgress).catch(
+    async (error: unknown) => {
       if (!hasReason(error, "data-changes")) throw error;
       const confirmed = await confirmDataChanges(client, { spec, logins }, request);
       return sendStack(client, spec, { ...options, requestId, dataChanges: confirmed }, onProgress);
-    });
-  const response = await replaceAndSend(client, { replacements, send }, onProgress);
+    },
+  );
   onProgress({ kind: "accepted" });
   reportExpiry(onProgress, name, response);
   reportWarnings(onProgress, ifRolledBack);

@@ -1,34 +1,41 @@
 // Plans a project's relative binds against the cluster's volumes, and scans what has to be sent.
 
 import { errorText, isSwarmError } from "../../../../proto/base/errors.ts";
-import { isWithin } from "../../../../proto/base/path.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
 import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
+import type { StackSpec } from "../../../../proto/gen/stacks.ts";
+import type { BoundFileCopy } from "../../../../proto/gen/volumes.ts";
+import { type NormalizedService, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { directoryKey, directoryOfVolume, fileOfVolume } from "../../../../proto/model/volume/project-volumes.ts";
 import { hasPlainStorage } from "../../../../proto/model/volume/sized.ts";
+import { isSingleCopy } from "../../../../proto/model/volume/storage.ts";
 import { own } from "../../../docker/compose/location.ts";
 import { type StackScope, fullName } from "../../../docker/compose/stack/scope.ts";
 import { type BindPlan, type LocalSource, planBinds, relativeBinds } from "../../../docker/compose/up/binds.ts";
+import { withSidecars } from "../../../docker/compose/up/sidecars.ts";
 import type { OperationClient } from "../../operation.ts";
 import { directoryVolumes } from "../../queries/directory-volumes.ts";
-import { checkDirectoryUnedited, noteKeptDirectory } from "./local-changes.ts";
+import { changedCopies, planBoundFile } from "./bound-files.ts";
+import { type Choices, choicesByVolume } from "./choices.ts";
+import { type DirectoryPlan, planDirectory } from "./edits/plan.ts";
 import type { LocalPaths } from "./local-paths.ts";
-import { type Choices, chosenVolumes } from "./replace.ts";
 import type { ScannedFiles } from "./scan-files.ts";
-import { withSidecars } from "../../../docker/compose/up/sidecars.ts";
-import type { BoundFileCopy } from "../../../../proto/gen/volumes.ts";
-import type { StackSpec } from "../../../../proto/gen/stacks.ts";
-import { type NormalizedService, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
-import { isSingleCopy } from "../../../../proto/model/volume/storage.ts";
-import { changedCopies, checkUnedited } from "./bound-files.ts";
 
 export interface ScannedBinds extends BindPlan {
   readonly local: LocalPaths;
   /** The sources to upload. */
   readonly scans: ReadonlyMap<LocalSource, ScannedFiles>;
-  /** The names of the existing volumes that get the local files again. */
-  readonly replaced: readonly string[];
+  /** By the name of the volume, for those that exist. */
+  readonly changes: ReadonlyMap<string, VolumeChange>;
+  /** As in FilesChange. */
+  readonly changeAtMs: number;
   readonly fileCopies: readonly BoundFileCopy[];
+}
+
+export interface VolumeChange {
+  /** Undefined if nothing is kept, and nothing was. */
+  readonly kept: readonly string[] | undefined;
+  readonly seed: Omit<NonNullable<DirectoryPlan["seed"]>, "scanned"> | undefined;
 }
 
 type Scope = StackScope & { readonly local: LocalPaths };
@@ -37,11 +44,11 @@ type Scope = StackScope & { readonly local: LocalPaths };
 export async function scanBinds(
   client: OperationClient,
   scope: Scope,
-  { deployed, ...choices }: Choices & { readonly deployed: readonly NormalizedService[] },
+  { deployed, ...flags }: Choices & { readonly deployed: readonly NormalizedService[] },
 ): Promise<ScannedBinds | undefined> {
   const { local, model, stack } = scope;
-  if (relativeBinds(model.services).length + choices.replace.length === 0) return undefined;
-  const { files, volumes } = await directoryVolumes(client, stack);
+  if (relativeBinds(model.services).length + flags.replace.length === 0) return undefined;
+  const { files, kept, nextChangeMs, volumes } = await directoryVolumes(client, stack);
   const changed = changedCopies(files);
   const stored = volumes.filter(
     ({ name, path }) => name === fullName(scope, directoryKey(path), own(model.volumes, directoryKey(path))),
@@ -61,89 +68,86 @@ export async function scanBinds(
     { ...scope, model: withSidecars(scope) },
     { inspect, existing, changedFiles: changed.flatMap(({ volume }) => fileOf(volume)) },
   );
-  const { keep: kept, replace: requested } = chosenVolumes(choices, plan, scope);
-  const planned = { ...scope, model: plan.model };
-  const names = new Set([...stored.map(({ name }) => name), ...files.map(({ volume }) => volume)]);
-  const replaced = [...names].filter((name) => requested.includes(name));
-  const replacedPaths = replaced.flatMap((name) => plan.volumes.get(name)?.path ?? []);
-  const needed = [...plan.files.values()];
+  const choicesFor = choicesByVolume(flags, plan, scope);
+  const scans = new Map(await scanAll([...plan.files.values()], scope));
+  const changes = new Map<string, VolumeChange>();
   for (const [name, source] of plan.volumes) {
-    if (source.isFile) {
-      const isKept = kept.includes(name) && storedFiles.includes(source.path);
-      if (local.inspect(source.path).kind === "file" && !isKept) needed.push(source);
-      if (!storedFiles.includes(source.path))
-        scope.notes.add(
-          source.at,
-          asWarning(
-            "data-in-volume",
-            `${source.path} is stored in volume ${name}, which ties a single replica to its node: if the service only reads it, add :ro`,
-          ),
-        );
-      continue;
-    }
+    const choices = { ...choicesFor(name), remembered: kept[name]?.subpaths ?? [] };
     const volume = stored.find((each) => each.name === name);
-    if (replaced.includes(name)) needed.push(source);
-    else if (volume !== undefined && kept.includes(name)) noteKeptDirectory({ source, volume, mounts }, planned);
-    else if (volume !== undefined) await checkDirectoryUnedited({ source, volume, mounts }, planned);
-    else if (announceVolume(source, name, scope)) needed.push(source);
-    if (volume !== undefined && !replaced.includes(name) && replacedPaths.some((path) => isWithin(source.path, path)))
-      scope.notes.add(
-        source.at,
-        asWarning("data-in-volume", `${source.path} is a separate volume, so it needs its own --replace`),
+    const isNewFile = source.isFile === true && !storedFiles.includes(source.path);
+    let planned: (DirectoryPlan & { readonly scanned?: ScannedFiles | undefined }) | undefined;
+    if (volume !== undefined) {
+      const own = mounts.filter((mount) => mount.source === name);
+      const directory = { client, scope: { ...scope, model: plan.model }, source, volume, deployed: own };
+      planned = await planDirectory(directory, choices);
+    } else if (source.isFile === true && !isNewFile) {
+      const scan = async (): Promise<ScannedFiles | undefined> => (await scanAll([source], scope)).get(source);
+      planned = await planBoundFile(
+        { source, choices, scan, copies: files.filter((copy) => copy.volume === name) },
+        scope,
       );
-    // A new volume gets the local files anyway.
-    const isNew = needed.includes(source) && !mounted.includes(source.path);
-    if (volume === undefined && requested.includes(name) && !isNew)
-      scope.obstacles.add(
-        source.at,
-        `cannot replace ${source.path}: no node has a local volume that up created for it`,
-      );
+    } else if (announceVolume(source, name, scope)) {
+      for (const [, scanned] of await scanAll([source], scope)) scans.set(source, scanned);
+      if (choices.replace.length > 0 && mounted.includes(source.path)) cannotReplace(source, scope);
+    } else if (choices.replace.length > 0) cannotReplace(source, scope);
+    if (planned === undefined) continue;
+    const scanned = planned.seed?.scanned ?? planned.scanned;
+    if (scanned !== undefined) scans.set(source, scanned);
+    const isRemembered = planned.kept.length + choices.remembered.length > 0;
+    changes.set(name, { kept: isRemembered ? planned.kept : undefined, seed: planned.seed });
   }
   for (const { name, path } of stored.filter((each) => !plan.volumes.has(each.name)))
     scope.notes.add(
       undefined,
       asWarning("data-in-volume", `volume ${name} keeps the data of ${path}, which no enabled service binds`),
     );
-  const scans = await scanAll(needed, scope);
-  for (const [name, source] of plan.volumes) {
-    const scanned = replaced.includes(name) ? undefined : scans.get(source);
-    if (scanned) checkUnedited({ source, scanned, changed: changed.filter(({ volume }) => volume === name) }, scope);
-  }
-  return { ...plan, local, replaced, scans, fileCopies: files };
+  const replacedAt = files.map(({ state }) => (state?.replacedAtMs ?? 0) + 1);
+  return { ...plan, local, changes, changeAtMs: Math.max(nextChangeMs, ...replacedAt), scans, fileCopies: files };
 }
 
-/** Also scans the directories that have a copy per node, because any node may still have to create its own. */
+/** Also scans the directories that have a copy per node and no seed, because any node may have to create its own. */
 export async function withPerNodeSeeds(
   binds: ScannedBinds,
   { services }: StackSpec,
-  scope: StackScope,
+  { deployed, ...scope }: StackScope & { readonly deployed: readonly NormalizedService[] },
 ): Promise<ScannedBinds> {
   const { local, scans, volumes } = binds;
+  const hasSeed = (name: string, { source }: Mount): boolean =>
+    deployed
+      .find(({ spec }) => spec.name === name)
+      ?.spec.task.container.mounts.some(
+        (mount) => mount.source === source && mount.volumeSeed !== undefined && mount.volumeSingleCopy !== true,
+      ) === true;
   const sources = services
     .map(({ spec }) => normalizeServiceSpec(spec))
     .flatMap((spec) =>
-      spec.task.container.mounts.filter((mount) => hasPlainStorage(mount) && !isSingleCopy(spec, mount)),
+      spec.task.container.mounts.filter(
+        (mount) => hasPlainStorage(mount) && !isSingleCopy(spec, mount) && !hasSeed(spec.name, mount),
+      ),
     )
     .flatMap(({ source }) => volumes.get(source) ?? [])
     .filter((source) => !scans.has(source) && local.inspect(source.path).kind === "directory");
   return { ...binds, scans: new Map([...scans, ...(await scanAll([...new Set(sources)], { ...scope, local }))]) };
 }
 
+function cannotReplace({ at, path }: LocalSource, { obstacles }: Scope): void {
+  obstacles.add(at, `cannot replace ${path}: no node has a local volume that up created for it`);
+}
+
 /** Returns whether the new volume needs a seed. */
-function announceVolume({ at, mountPoints, path }: LocalSource, name: string, { local, model, notes }: Scope): boolean {
+function announceVolume(
+  { at, isFile, mountPoints, path }: LocalSource,
+  name: string,
+  { local, model, notes }: Scope,
+): boolean {
   const { driver = "", driver_opts = {}, external = false } = own(model.volumes, directoryKey(path)) ?? {};
   const isPlain =
     !external &&
     hasPlainStorage({ ...Mount.create(), type: Mount_Type.VOLUME, volumeDriver: driver, volumeOptions: driver_opts });
   const exists = local.inspect(path).kind !== "missing";
-  const start = exists ? "is filled once from the local directory" : "starts empty";
-  notes.add(
-    at,
-    asWarning(
-      "data-in-volume",
-      `${path} is stored in volume ${name}, which ${isPlain ? start : "gets no local files"}`,
-    ),
-  );
+  const start = isPlain ? (exists ? "starts with the local files" : "starts empty") : "gets no local files";
+  const effect = isFile === true ? "ties a single replica to its node: if the service only reads it, add :ro" : start;
+  notes.add(at, asWarning("data-in-volume", `${path} is stored in volume ${name}, which ${effect}`));
   return isPlain && (exists || mountPoints.length > 0);
 }
 

@@ -11,6 +11,10 @@ import { FILE_LABEL } from "../../../../proto/model/volume/bound-file.ts";
 import type { StackScope } from "../../../docker/compose/stack/scope.ts";
 import type { LocalSource } from "../../../docker/compose/up/binds.ts";
 import type { ScannedFiles } from "./scan-files.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
+import type { Choices } from "./choices.ts";
+import type { DirectoryPlan } from "./edits/plan.ts";
+import type { LocalPaths } from "./local-paths.ts";
 
 /** Leaves out the copies that a `--replace` has given up, which only a node without a task still has. */
 export function changedCopies(all: readonly BoundFileCopy[]): readonly BoundFileCopy[] {
@@ -19,23 +23,37 @@ export function changedCopies(all: readonly BoundFileCopy[]): readonly BoundFile
   return all.filter((copy) => copy.state?.changed === true && !isReplaced(copy));
 }
 
-/** Adds an obstacle if both the local file and one of the volume's changed copies differ from what they started as. */
-export function checkUnedited(
-  {
-    changed,
-    scanned,
-    source,
-  }: { readonly source: LocalSource; readonly scanned: ScannedFiles; readonly changed: readonly BoundFileCopy[] },
-  { obstacles }: StackScope,
-): void {
+interface BoundFile {
+  readonly source: LocalSource;
+  readonly choices: Choices & { readonly remembered: readonly string[] };
+  readonly copies: readonly BoundFileCopy[];
+  /** Returns undefined after adding an obstacle. */
+  readonly scan: () => Promise<ScannedFiles | undefined>;
+}
+
+/** Adds an obstacle if both the local file and a copy differ from what they started as, and no side is chosen. */
+export async function planBoundFile(
+  { choices: { keep, remembered, replace }, copies, scan, source: { at, path } }: BoundFile,
+  { local, notes, obstacles }: StackScope & { readonly local: LocalPaths },
+): Promise<DirectoryPlan & { readonly scanned?: ScannedFiles | undefined }> {
+  const note = (text: string): void =>
+    notes.add(at, asWarning("local-edits-not-sent", `the cluster's copy of ${path} is kept, so ${text} not deployed`));
+  if (keep.length > 0) note("any local change to it is");
+  const scanned = keep.length === 0 && local.inspect(path).kind === "file" ? await scan() : undefined;
+  if (scanned === undefined) return { kept: keep.length > 0 ? keep : remembered, seed: undefined };
+  if (replace.length > 0) return { kept: [], seed: { scanned, untouched: [], replaced: [path] } };
+  const changed = changedCopies(copies);
   const copy = changed.find(({ state }) => state?.content !== scanned.content);
-  if (copy === undefined) return;
-  const path = shellWord(source.path);
-  obstacles.add(
-    source.at,
-    `${source.path} has changed both here and in volume ${copy.volume} on ${copy.hostname}: to keep the cluster's, add ` +
-      `--keep ${path}; to deploy the local one, merge what you need ("tsswarm cp") and run "tsswarm up --replace ${path}"`,
-  );
+  if (copy === undefined) return { kept: changed.length > 0 ? remembered : [], seed: undefined, scanned };
+  const word = shellWord(path);
+  if (remembered.length > 0) note("its local change is");
+  else
+    obstacles.add(
+      at,
+      `${path} has changed both here and in volume ${copy.volume} on ${copy.hostname}: to keep the cluster's, add ` +
+        `--keep ${word}; to deploy the local one, merge what you need ("tsswarm cp") and run "tsswarm up --replace ${word}"`,
+    );
+  return { kept: remembered, seed: undefined };
 }
 
 interface FileMount {
@@ -51,11 +69,8 @@ interface FileMount {
 export function boundFileMount(mount: Mount, { copies, deployed, path, seed, spec }: FileMount): Mount {
   const hasSeveral = isGlobal(spec) || (peakReplicas(spec) ?? 1) > 1;
   const maySpread = changedCopies(copies).length === 0 || deployed.some(({ volumePerNode }) => volumePerNode === true);
-  // Dropping the time of the last replacement would restart the tasks. A new one must be later, whatever this clock says.
-  const last = deployed[0]?.volumeSeed?.files?.replacedAtMs;
-  const latest = Math.max(last ?? 0, ...copies.map(({ state }) => state?.replacedAtMs ?? 0));
-  const now = seed?.files?.replacedAtMs;
-  const replacedAtMs = now === undefined ? last : Math.max(now, latest + 1);
+  // Dropping the time of the last replacement would restart the tasks.
+  const replacedAtMs = mount.filesChange?.atMs ?? deployed[0]?.volumeSeed?.files?.replacedAtMs;
   return {
     ...mount,
     volumeLabels: { ...mount.volumeLabels, [FILE_LABEL]: path },

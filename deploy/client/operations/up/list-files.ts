@@ -13,6 +13,8 @@ export interface ListOptions {
   readonly exclude?: readonly string[];
   /** Those of `exclude` whose mount point is a file, whatever is there now. */
   readonly fileMountPoints?: readonly string[];
+  /** Leaves out a name such as "/a/b", with all that is in it. */
+  readonly skips?: ((name: string) => boolean) | undefined;
   readonly bytesMax?: number;
   /** Whether containers may write to the files. */
   readonly isWritable?: boolean;
@@ -30,6 +32,11 @@ export function hostPathOf({ hostPath }: HostMember): string {
   return Buffer.from(hostPath, "latin1").toString();
 }
 
+/** A member's name as in a FileList. */
+export function listName(path: string): string {
+  return path.slice(FILES_ENTRY.length).replace(/\/$/, "") || "/";
+}
+
 /** Follows `path` if it is a symlink, as a bind mount does. The first member is the file or directory itself. */
 export async function listFiles(path: string, options: ListOptions): Promise<readonly HostMember[]> {
   const { bytesMax = FILES_BYTES_MAX, fileMountPoints = [] } = options;
@@ -37,7 +44,8 @@ export async function listFiles(path: string, options: ListOptions): Promise<rea
   const root = { path: byteString(await realpath(path)), name: FILES_ENTRY };
   const members: HostMember[] = [];
   let bytes = 0;
-  for await (const member of membersOf(root, new Set(excluded.keys()))) {
+  const isExcluded = (path: string): boolean => excluded.has(path) || options.skips?.(listName(path)) === true;
+  for await (const member of membersOf(root, isExcluded)) {
     options.signal?.throwIfAborted();
     if (member.path.includes("/.wh."))
       throw invalid(`images reserve names that start with ".wh.": rename ${hostPathOf(member)}`);

@@ -45,7 +45,7 @@ export async function loadForUp(
   const scanned = await scanBinds(client, { ...written, model, local }, { deployed, keep, replace });
   const scope = { ...written, model: scanned?.model ?? model };
   const converted = loadStack({ ...request, build }, onProgress, scope);
-  const binds = scanned && (await withPerNodeSeeds(scanned, converted.spec, scope));
+  const binds = scanned && (await withPerNodeSeeds(scanned, converted.spec, { ...scope, deployed }));
   reportWarnings(onProgress, scope.notes.lines());
   obstacles.attempt(() => consentedBuilds(converted.builds, { ...request, plan: false }, onProgress));
   return { ...converted, scope, binds, deployed, source: storedSourceOf(project, request) };

@@ -14,19 +14,17 @@ import { type ScanOptions, type ScannedFiles, scanFiles } from "./scan-files.ts"
 export interface LocalPaths {
   /** Takes a path relative to the project. */
   readonly inspect: (path: string) => LocalEntry;
-  /** For an upload, which needs consent outside the project. A missing source is an empty directory. */
-  scan(source: LocalSource): Promise<ScannedFiles>;
-  /** Like `scan`, but for a comparison on this host. */
-  peek(source: LocalSource): Promise<ScannedFiles>;
+  /** It needs consent outside the project. A missing source is an empty directory. */
+  scan(source: LocalSource, skips?: ScanOptions["skips"]): Promise<ScannedFiles>;
 }
 
 export function localPaths(projectDir: string, paths: ProjectPaths, signal: AbortSignal): LocalPaths {
   const known = new Map<string, LocalEntry>();
   const inspect = (path: string): LocalEntry => cached(known, path, () => entryAt(resolve(projectDir, path)));
-  const scan = async (source: LocalSource): Promise<ScannedFiles> => {
+  const scan = async (source: LocalSource, skips?: ScanOptions["skips"]): Promise<ScannedFiles> => {
     const { kind, real } = inspect(source.path);
     paths.check(resolve(projectDir, source.path));
-    if (kind !== "missing") return scanAt(real, source, { projectDir, signal });
+    if (kind !== "missing") return scanAt(real, source, { projectDir, signal, skips });
     const empty = await mkdtemp(join(tmpdir(), "tsswarm-"));
     try {
       await chmod(empty, 0o755);
@@ -35,9 +33,7 @@ export function localPaths(projectDir: string, paths: ProjectPaths, signal: Abor
       await rmdir(empty);
     }
   };
-  const peek = (source: LocalSource): Promise<ScannedFiles> =>
-    scanAt(inspect(source.path).real, source, { projectDir, signal });
-  return { inspect, scan, peek };
+  return { inspect, scan };
 }
 
 function scanAt(path: string, { isWritable, mountPoints }: LocalSource, options: ScanOptions): Promise<ScannedFiles> {

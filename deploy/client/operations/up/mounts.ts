@@ -1,6 +1,5 @@
 // Uploads the files and directories that a project binds, and completes their mounts.
 
-import type { FilesStored } from "./types.ts";
 import { type Mount, Mount_Type, type MountedImage } from "../../../../proto/gen/specs.ts";
 import type { StackSpec } from "../../../../proto/gen/stacks.ts";
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
@@ -9,11 +8,13 @@ import {
   normalizeServiceSpec,
   type NormalizedServiceSpec,
 } from "../../../../proto/model/objects.ts";
-import { DIRECTORY_LABEL } from "../../../../proto/model/volume/directory.ts";
+import { DIRECTORY_LABEL, seesChange } from "../../../../proto/model/volume/directory.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import type { ScannedBinds } from "./binds.ts";
 import { storeFiles } from "./store-files.ts";
 import { boundFileMount } from "./bound-files.ts";
+import { isBoundFile } from "../../../../proto/model/volume/bound-file.ts";
+import type { FilesStored, Replacement } from "./types.ts";
 
 interface StoreRequest {
   readonly stack: StackSpec;
@@ -29,15 +30,16 @@ export async function withStoredBinds(
 ): Promise<StackSpec> {
   if (binds === undefined) return stack;
   const mounts = deployed.flatMap(({ spec }) => spec.task.container.mounts);
-  const images = mounts.map((each) => each.image ?? each.volumeSeed);
+  const images = mounts
+    .filter((each) => each.filesChange === undefined || isBoundFile(each))
+    .map((each) => each.image ?? each.volumeSeed);
   const uploads = [...binds.scans].map(async ([source, scanned]) => {
     const { path } = source;
+    // A seed with edits also has a list, so equal files do not make it the same.
     const current = images.find((image) => image?.files?.path === path && image.files.content === scanned.content);
-    const { image } = await storeFiles(client, { stack: stack.name, path, scanned, current, plan }, onProgress);
-    const replacedAtMs = binds.replaced.some((name) => binds.volumes.get(name) === source)
-      ? Math.floor(client.now())
-      : undefined;
-    return [source, { ...image, files: image.files && { ...image.files, replacedAtMs } }] as const;
+    const reused = scanned.hasList ? undefined : current;
+    const { image } = await storeFiles(client, { stack: stack.name, path, scanned, current: reused, plan }, onProgress);
+    return [source, image] as const;
   });
   const stored = new Map<unknown, MountedImage>(await Promise.all(uploads));
   const completed = (mount: Mount, spec: NormalizedServiceSpec): Mount => {
@@ -45,8 +47,12 @@ export async function withStoredBinds(
     if (image?.files !== undefined) return { ...mount, source: image.files.path, image };
     const volume = mount.type === Mount_Type.VOLUME ? binds.volumes.get(mount.source) : undefined;
     if (volume === undefined) return mount;
+    const { kept, seed } = binds.changes.get(mount.source) ?? {};
+    const change = seed && { atMs: binds.changeAtMs, untouched: seed.untouched, replaces: seed.replaced.length > 0 };
+    const isSeen = change === undefined || seesChange(mount, change);
+    const changed = { ...mount, filesChange: isSeen ? change : undefined, keptPaths: kept && { subpaths: kept } };
     if (volume.isFile)
-      return boundFileMount(mount, {
+      return boundFileMount(changed, {
         spec,
         path: volume.path,
         seed: stored.get(volume),
@@ -54,9 +60,9 @@ export async function withStoredBinds(
         copies: binds.fileCopies.filter((copy) => copy.volume === mount.source),
       });
     return {
-      ...mount,
+      ...changed,
       volumeLabels: { ...mount.volumeLabels, [DIRECTORY_LABEL]: volume.path },
-      volumeSeed: stored.get(volume),
+      volumeSeed: isSeen ? stored.get(volume) : undefined,
       volumeCreateSubpath: binds.local.inspect(`${volume.path}/${mount.volumeSubpath}`).kind !== "file",
     };
   };
@@ -73,4 +79,14 @@ export async function withStoredBinds(
     };
   });
   return { ...stack, services };
+}
+
+/** What the stack's deploy deletes. */
+export function replacementsIn({ services }: StackSpec, binds: ScannedBinds | undefined): readonly Replacement[] {
+  return [...(binds?.changes ?? [])].flatMap(([volume, { seed }]) => {
+    if (seed === undefined || seed.replaced.length === 0) return [];
+    const isChanged = ({ filesChange, source }: Mount): boolean => source === volume && filesChange !== undefined;
+    const users = services.filter(({ spec }) => spec?.task?.container?.mounts.some(isChanged) === true);
+    return { volume, paths: seed.replaced, services: users.map(({ spec }) => spec?.name ?? "") };
+  });
 }

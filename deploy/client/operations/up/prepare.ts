@@ -10,9 +10,8 @@ import { type OnProgress, type OperationClient, reportWarnings } from "../../ope
 import { type ImageKept, type Pinned, UNPINNED } from "../service/images.ts";
 import { type PrepareRequest, type PreparedStack, pinImages } from "../stack/prepare.ts";
 import { type LoadedProject, loadForUp } from "./load.ts";
-import { withStoredBinds } from "./mounts.ts";
+import { replacementsIn, withStoredBinds } from "./mounts.ts";
 import { addMissingVolumes, addPlanObstacles } from "./obstacles.ts";
-import { replacementOf } from "./replace.ts";
 import type { FilesStored } from "./types.ts";
 import { withAnonymousVolumes } from "./volumes-from.ts";
 
@@ -48,7 +47,7 @@ export async function prepareUp(
     );
   const built = request.plan || builds.length === 0 ? undefined : await request.build?.(builds);
   const prepared = await complete(client, { ...request, project: { ...project, built } }, onProgress);
-  const replacements = binds?.replaced.map((volume) => replacementOf(prepared.spec, volume)) ?? [];
+  const replacements = replacementsIn(prepared.spec, binds);
   return { ...prepared, replacements, source: project.source, builtImages: [...(built?.keys() ?? [])] };
 }
 

@@ -43,7 +43,7 @@ export async function storeFiles(
     const digest = await upload(client, request);
     if (!(await replicate(client, { stack, digest, dryRun: false })))
       throw unavailable("the manager that received it has not reported it to the leader: try again");
-    onProgress({ kind: "files-stored", path, bytes: scanned.bytes });
+    onProgress({ kind: "files-stored", path, bytes: scanned.sentBytes ?? scanned.bytes });
     return digest;
   };
   const digest = await turns.run(store, client.signal).catch((error: unknown) => {

@@ -1,7 +1,5 @@
 // The types that `up` shares with the stack operations. The client package exports them, so they must not need Node's.
 
-import type { MountedImage } from "../../../../proto/gen/specs.ts";
-
 export interface FilesStored {
   readonly kind: "files-stored";
   readonly path: string;
@@ -10,8 +8,8 @@ export interface FilesStored {
 
 export interface Replacement {
   readonly volume: string;
-  readonly path: string;
-  readonly seed: MountedImage | undefined;
-  /** The services that mount it. */
+  /** Relative to the project. */
+  readonly paths: readonly string[];
+  /** The services that restart. */
   readonly services: readonly string[];
 }

@@ -18,6 +18,8 @@ export interface LocalSource {
   readonly isWritable: boolean;
   /** It is a file with a volume of its own. */
   readonly isFile?: true;
+  /** The subpaths of its writable binds, also those of disabled services. */
+  readonly written: readonly string[];
   /** The paths in it that other mounts cover. */
   readonly mountPoints: readonly { readonly subpath: string; readonly isFile: boolean }[];
 }
@@ -36,6 +38,7 @@ interface BindState extends Pick<LayoutRequest, "inspect" | "existing"> {
 }
 
 interface Planner extends StackScope, Layout, BindState {
+  readonly written: readonly string[];
   readonly writtenFiles: ReadonlySet<string>;
   readonly files: Map<string, LocalSource>;
   readonly volumes: Map<string, LocalSource>;
@@ -61,6 +64,7 @@ export function planBinds(scope: StackScope, state: BindState): BindPlan {
     ...scope,
     ...state,
     ...layout,
+    written,
     writtenFiles,
     pathOf,
     files: new Map(),
@@ -118,7 +122,7 @@ function plannedMounts(service: Service, planner: Planner): readonly ServiceMoun
     const mountPoints = [...nested, ...inner.map(({ subpath }) => ({ subpath, isFile: false }))];
     const source = JSON.stringify([path, readOnly, mountPoints]);
     if (!planner.files.has(source))
-      planner.files.set(source, { path, at: locationOf(bind), isWritable: !readOnly, mountPoints });
+      planner.files.set(source, { path, at: locationOf(bind), isWritable: !readOnly, written: [], mountPoints });
     return [{ [ORIGIN]: bind[ORIGIN], type: "image", source, target, read_only: readOnly }, ...innerMounts];
   });
 }
@@ -153,7 +157,14 @@ function volumeMount(
   const at = locationOf(bind);
   if (!isVolumeName(name)) planner.obstacles.add(at, `${root} gives no valid volume name: use a shorter path`);
   const inner = planner.volumesIn(root).map((each) => ({ subpath: each.subpath, isFile: false }));
-  const known = planner.volumes.get(name) ?? { path: root, at, isWritable: true, mountPoints: inner };
+  const written = planner.written.flatMap((path) => planner.volumeOf(path) ?? []).filter((each) => each.root === root);
+  const known = planner.volumes.get(name) ?? {
+    path: root,
+    at,
+    isWritable: true,
+    written: [...new Set(["", ...written.map((each) => each.subpath)])],
+    mountPoints: inner,
+  };
   // Other services may see what this one covers, so the volume keeps all that exists.
   const added = nested
     .map((each) => ({ ...each, subpath: posix.join(subpath, each.subpath) }))
@@ -171,7 +182,7 @@ function fileMount(bind: ServiceMount, path: string, planner: Planner): ServiceM
   if (name !== fullName(planner, source))
     planner.obstacles.add(at, `the volume of ${path} cannot be external or have another name`);
   if (!planner.volumes.has(name))
-    planner.volumes.set(name, { path, at, isWritable: true, isFile: true, mountPoints: [] });
+    planner.volumes.set(name, { path, at, isWritable: true, isFile: true, written: [""], mountPoints: [] });
   const { read_only, target } = bind;
   return {
     [ORIGIN]: bind[ORIGIN],

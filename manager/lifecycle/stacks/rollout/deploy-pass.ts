@@ -17,6 +17,7 @@ import type { NodeReports } from "../unreachable.ts";
 import { settleProject } from "../project/record.ts";
 import { settleVersions } from "../versions.ts";
 import { postponeDeadline } from "./slow-starts.ts";
+import { removeSettled, settleFiles } from "./settle-files.ts";
 
 /** Poll interval without task or service events, to notice timeouts and down nodes. */
 const POLL_MS = 250;
@@ -50,6 +51,7 @@ export class DeployPass implements Pass {
     // The record of the stack's project is deleted with its last volume.
     if (kind === "volume" && object.stack && (action === "remove" || object.missing)) this.#dirty.add(object.stack);
     if (kind === "deployment" || kind === "stackVersion" || kind === "stackProject") this.#dirty.add(object.stack);
+    else if (kind === "volumeJob" && object.work?.$case === "settle") this.#dirty.add(object.work.value.stack);
     else if (kind === "task" || kind === "service") {
       const labels = kind === "task" ? object.serviceLabels : object.spec.labels;
       const wake = this.#wakes.get(labels[STACK_LABEL] ?? "");
@@ -74,6 +76,7 @@ export class DeployPass implements Pass {
     this.#wakes.delete(stack);
     settleVersions({ ...run, tx }, stack);
     settleProject({ ...run, tx }, stack);
+    removeSettled({ ...run, tx }, stack);
     const { looks } = tx;
     const deployments = tx.deployments.byStack(stack);
     const at = earlier(
@@ -95,8 +98,10 @@ function advance(turn: Turn, reach: ReachCheck): UnixMs | null {
   if (deployment.state === DeploymentState.STORING) return turn.isOverdue ? forget(turn) : deployment.deadlineAtMs;
   if (postponeDeadline(turn)) return now + POLL_MS;
   if (deployment.state === DeploymentState.DEPLOYING) advanceRollout(turn, reach);
-  else if (deployment.state === DeploymentState.REMOVING) advanceRemoval(turn);
-  else advanceRollback(turn);
+  else if (deployment.state === DeploymentState.REMOVING) {
+    settleFiles(turn, { undo: false });
+    advanceRemoval(turn);
+  } else advanceRollback(turn);
   return now + POLL_MS;
 }
 

@@ -38,9 +38,11 @@ import {
 } from "./turn.ts";
 import { mayBegin } from "./start-order.ts";
 import { heldPositions, slowStartText, slowStartsOf } from "./slow-starts.ts";
+import { haveUndone, settleFiles } from "./settle-files.ts";
 
 export function advanceRollback(turn: Turn): void {
   keepProtection(turn);
+  const undoing = settleFiles(turn, { undo: true });
   const slow = slowStartsOf(turn.tx, turn.deployment);
   for (const each of slow)
     updateStep(turn, each.step, { message: compose(`its rollback waits for ${slowStartText(each, turn.deployment)}`) });
@@ -61,6 +63,7 @@ export function advanceRollback(turn: Turn): void {
   if (!restoreInOrder(turn, services, held)) return;
   removeCreated();
   if (!haveStopped(services.filter(({ state }) => state !== StepState.SKIPPED))) return;
+  if (!haveUndone(turn, undoing)) return;
   for (const step of turn.steps())
     if (!isSettled(turn, step) && !keepsForRoute(turn, step) && !keepsForService(turn, step)) release(turn, step);
   // An update that the deployment interrupted is brought back last. It may yet fail, and must then find the restored

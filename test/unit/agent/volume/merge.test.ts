@@ -19,7 +19,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { listFiles } from "../../../../agent/volume/image-files.ts";
-import { applyMerge, asRollback, planMerge } from "../../../../agent/volume/merge.ts";
+import { applyMerge, asRollback, imageVolume, planMerge } from "../../../../agent/volume/merge.ts";
 import { setXattr } from "../../../../native/tar/layer-syscalls.ts";
 
 /** A file's text, "/" for an empty directory, or "->" and the target of a symlink. */
@@ -59,7 +59,10 @@ async function merged(
     await listFiles(write(join(dir, "before"), trees.before), signal),
     await listFiles(image, signal),
   ];
-  const planned = await planMerge({ before, after, root, mountPoints: ["/mounted"] }, signal);
+  const planned = await planMerge(
+    { before, after, reader: imageVolume(root, signal), mountPoints: ["/mounted"] },
+    signal,
+  );
   const plan = trees.isRollback === true ? asRollback(planned, after) : planned;
   await applyMerge(plan, { image, root }, signal);
   return { ...plan, root, files: Object.fromEntries(read(root)) };

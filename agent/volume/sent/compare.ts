@@ -1,0 +1,93 @@
+// Tells `tsswarm up` what was last sent to a directory's volume, and which of its edits a service has changed too.
+
+import { withDeadline } from "../../../proto/base/abort.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { isSwarmError, notFound } from "../../../proto/base/errors.ts";
+import type { StreamFrame } from "../../../proto/gen/streams.ts";
+import type { DirectoryQuery } from "../../../proto/gen/volumes.ts";
+import { DIRECTORY_LABEL, SEED_LABEL, changedAtOf } from "../../../proto/model/volume/directory.ts";
+import type { FileList } from "../../../proto/model/volume/file-list.ts";
+import {
+  type Conflicts,
+  type Edits,
+  type LastSent,
+  areEdits,
+  packJson,
+  unpackJson,
+} from "../../../proto/model/volume/sent-files.ts";
+import type { LocalVolumes } from "../local.ts";
+import type { FetchSeed } from "../seed.ts";
+import { onlyRoot } from "./change.ts";
+import { type Directory, recover } from "./journal.ts";
+import { listOfSeed, sentFiles, storeList } from "./lists.ts";
+import { planEdits } from "./plan.ts";
+
+interface CompareDeps {
+  readonly volumes: LocalVolumes;
+  readonly fetchSeed: FetchSeed;
+  readonly clock: Clock;
+}
+
+const FRAME_BYTES = 256 * 1024;
+const FETCH_MS_MAX = 20_000;
+
+export async function* answerQuery(
+  deps: CompareDeps,
+  query: DirectoryQuery,
+  signal: AbortSignal,
+): AsyncGenerator<StreamFrame, void, undefined> {
+  const { volumes } = deps;
+  const { volume: name } = query;
+  if (!(DIRECTORY_LABEL in volumes.get(name).labels)) throw notFound(`volume ${name} is not a project's directory`);
+  await volumes.withDirectory(name, recover, signal);
+  const answer = await (query.edits.length > 0 ? conflictsOf : lastSent)(deps, query, signal);
+  const bytes = await packJson(answer);
+  for (let at = 0; at < bytes.length; at += FRAME_BYTES)
+    yield { frame: { $case: "stdout", value: bytes.subarray(at, at + FRAME_BYTES) } };
+  yield { frame: { $case: "exit", value: { code: 0 } } };
+}
+
+async function lastSent(deps: CompareDeps, query: DirectoryQuery, signal: AbortSignal): Promise<LastSent> {
+  const volume = deps.volumes.stored(deps.volumes.get(query.volume));
+  const content = volume.record.labels[SEED_LABEL] ?? "";
+  const files = (await sentFiles(volume)) ?? (await restoreList(deps, query, signal));
+  return {
+    content,
+    changedAtMs: changedAtOf(volume.record),
+    files: content === query.content ? undefined : files && [...files],
+  };
+}
+
+async function conflictsOf({ volumes }: CompareDeps, query: DirectoryQuery, signal: AbortSignal): Promise<Conflicts> {
+  const edits = await unpackJson<Edits>(query.edits, areEdits);
+  const sent = await sentFiles(volumes.stored(volumes.get(query.volume)));
+  const after = new Map(sent);
+  for (const [name, entry] of edits)
+    if (entry === null) after.delete(name);
+    else after.set(name, entry);
+  const change = { data: volumes.dirOf(query.volume), before: sent ?? onlyRoot(after), after };
+  return (await planEdits(change, signal)).conflicts;
+}
+
+/** Returns undefined if no node has the seed any more. */
+async function restoreList(
+  { clock, fetchSeed, volumes }: CompareDeps,
+  { seed, volume }: DirectoryQuery,
+  parent: AbortSignal,
+): Promise<FileList | undefined> {
+  if (seed === undefined) return undefined;
+  const deadline = { clock, parent, ms: FETCH_MS_MAX, what: "fetching the project files" };
+  const [layer] = await withDeadline(deadline, (signal) => fetchSeed(seed, signal)).catch((error: unknown) => {
+    if (parent.aborted || !isSwarmError(error)) throw error;
+    return [];
+  });
+  if (layer === undefined) return undefined;
+  const files = new Map((await listOfSeed(layer, parent)).files);
+  const save = async ({ catalog }: Directory): Promise<FileList | undefined> => {
+    const { path, record } = catalog.find(volume);
+    if (record.labels[SEED_LABEL] !== seed.files?.content) return undefined;
+    await catalog.save({ ...record, labels: { ...record.labels, ...(await storeList(path, files)) } });
+    return files;
+  };
+  return volumes.withDirectory(volume, save, parent);
+}

@@ -1,0 +1,50 @@
+// The cluster's copies of a directory, as their nodes describe them.
+
+import { isSwarmError, unavailable } from "../../../../../proto/base/errors.ts";
+import type { DirectoryVolume } from "../../../../../proto/gen/volumes.ts";
+import type { FileList } from "../../../../../proto/model/volume/file-list.ts";
+import type { Conflicts, Edits } from "../../../../../proto/model/volume/sent-files.ts";
+import type { OperationClient } from "../../../operation.ts";
+import { type DirectoryCopy, conflictsIn, lastSentTo } from "../../../queries/directory-volumes.ts";
+import { editsBetween, withEdits } from "./local-edits.ts";
+
+export interface Copies {
+  /** These three describe the copy that got the latest change. */
+  readonly content: string;
+  readonly changedAtMs: number;
+  /** Empty if its node does not know them, so that every file that differs is a conflict. */
+  readonly sent: FileList;
+  /** The names among these edits of `sent` that a service has changed in any copy. */
+  conflictsWith(edits: Edits): Promise<Conflicts>;
+}
+
+interface Request {
+  readonly stack: string;
+  readonly volume: DirectoryVolume;
+  /** With this content, `sent` is not downloaded. */
+  readonly unchanged?: string;
+}
+
+/** Leaves out the copies whose nodes do not answer, which check for conflicts themselves. Throws Unavailable if none does. */
+export async function copiesOf(client: OperationClient, { stack, unchanged = "-", volume }: Request): Promise<Copies> {
+  const ask = async (nodeId: string) => {
+    const copy: DirectoryCopy = { stack, nodeId, volume: volume.name };
+    const { files, ...state } = await lastSentTo(client, copy, unchanged);
+    return { ...state, copy, sent: new Map(files) };
+  };
+  const results = await Promise.allSettled(volume.nodeIds.map(ask));
+  const errors = results.flatMap((result): unknown[] => (result.status === "rejected" ? [result.reason] : []));
+  for (const error of errors) if (!isSwarmError(error, "Unavailable")) throw error;
+  const all = results.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
+  const [latest] = all.sort((a, b) => b.changedAtMs - a.changedAtMs);
+  if (latest === undefined) throw errors[0] ?? unavailable("the managers need an upgrade to compare files");
+  return {
+    ...latest,
+    async conflictsWith(edits) {
+      if (edits.length === 0) return [];
+      const to = withEdits(latest.sent, edits);
+      const each = all.map(({ copy, sent: from }) => conflictsIn(client, copy, editsBetween({ from, to })));
+      return [...new Set((await Promise.all(each)).flat())];
+    },
+  };
+}

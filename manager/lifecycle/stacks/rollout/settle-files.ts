@@ -1,0 +1,54 @@
+// The jobs that end a deployment's changes to files: a rollback undoes them, and a success deletes what `--replace`
+// displaced. A job outlasts its deployment, so that a node that was down still runs it.
+
+import { compose, quoted } from "../../../../proto/model/note.ts";
+import { StepState, hasEnded } from "../../../../proto/model/service/stack.ts";
+import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
+import { currentCopies } from "../../../mechanisms/volumes/backups/source.ts";
+import { createJob, hasFailed, isFinished } from "../../../mechanisms/volumes/jobs.ts";
+import { type Sent, isSameChange, sentBy, settledBy } from "../../../mechanisms/volumes/sent-files.ts";
+import { isOnDownNode } from "../../../persistence/store/lookups.ts";
+import { type Turn, updateStep, write } from "./turn.ts";
+
+/** Returns the jobs, which it creates for the copies that have none. */
+export function settleFiles(turn: Turn, { undo }: { readonly undo: boolean }): readonly NormalizedVolumeJob[] {
+  const { deployment, newId, tx } = turn;
+  const { stack } = deployment;
+  const changes = sentBy(tx, deployment).filter(({ change }) => undo || change.replaces);
+  const jobsFor = (sent: Sent): readonly NormalizedVolumeJob[] =>
+    tx.volumeJobs.byVolume(sent.volume).filter((job) => {
+      const settled = settledBy(job);
+      return settled !== undefined && isSameChange(settled, sent);
+    });
+  for (const sent of changes)
+    for (const { nodeId } of currentCopies(tx, sent.volume)) {
+      if (tx.nodes.get(nodeId) === undefined || jobsFor(sent).some((job) => job.nodeId === nodeId)) continue;
+      const work = { $case: "settle", value: { stack, change: sent.change, undo } } as const;
+      write(turn, () => createJob(tx, { id: newId(), ownerId: ownerOf(stack), volume: sent.volume, nodeId, work }));
+    }
+  return changes.flatMap(jobsFor);
+}
+
+/** Whether the rollback need not wait for its jobs any longer. It fails the steps whose files could not be restored. */
+export function haveUndone(turn: Turn, jobs: readonly NormalizedVolumeJob[]): boolean {
+  if (!turn.isOverdue && !jobs.every((job) => isFinished(job) || isOnDownNode(turn.tx, job))) return false;
+  for (const { status, volume } of jobs.filter(hasFailed)) {
+    const step = turn.steps().find(({ sentFiles }) => sentFiles.some((sent) => sent.volume === volume));
+    if (step !== undefined)
+      updateStep(turn, step, { state: StepState.FAILED, message: compose("its files stay: ", quoted(status.error)) });
+  }
+  return true;
+}
+
+/** A running deployment tells by its finished jobs that it needs no new ones, so they stay until it has ended. */
+export function removeSettled({ limit, tx }: Pick<Turn, "limit" | "tx">, stack: string): void {
+  const jobs = tx.volumeJobs.byOwner(ownerOf(stack));
+  if (jobs.length === 0 || !tx.deployments.byStack(stack).every(hasEnded)) return;
+  for (const job of jobs)
+    if (isFinished(job) || tx.nodes.get(job.nodeId) === undefined)
+      write({ limit, tx }, () => tx.volumeJobs.remove(job.id));
+}
+
+function ownerOf(stack: string): string {
+  return `stack ${stack}`;
+}

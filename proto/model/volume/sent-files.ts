@@ -1,0 +1,69 @@
+// What `tsswarm up` and a node tell each other about a directory's files, as compressed JSON. Managers only pass it on.
+
+import { promisify } from "node:util";
+import { gunzip, gzip } from "node:zlib";
+import { causedBy, invalid } from "../../base/errors.ts";
+import { type Entry, isListName } from "./file-list.ts";
+
+export type Entries = readonly (readonly [name: string, entry: Entry])[];
+/** Null deletes the name. */
+export type Edits = readonly (readonly [name: string, entry: Entry | null])[];
+
+/** The answer to a query without edits. */
+export interface LastSent {
+  /** As in VolumeDirectory. */
+  readonly content: string;
+  readonly changedAtMs: number;
+  /** Absent if the content is the query's, or if the node has no list. */
+  readonly files?: Entries | undefined;
+}
+
+/** The answer to a query with edits: the names that a service has changed too. */
+export type Conflicts = readonly string[];
+
+/** Stored beside the files in a seed that changes a volume. */
+export interface SeedList {
+  /** All that counts as sent afterwards. The seed lacks those that the checkout lacks. */
+  readonly files: Entries;
+  /** For each name, whether everything in it is replaced. The innermost name decides. */
+  readonly replaced: readonly (readonly [name: string, isReplaced: boolean])[];
+  /** The seed has only the edits, so it cannot fill a volume. */
+  readonly isPartial: boolean;
+}
+
+/** The name of the SeedList in the image. */
+export const LIST_ENTRY = "list";
+/** Enough for the most files that a list can have. */
+export const LIST_BYTES_MAX: number = 128 * 1024 ** 2;
+/** The packed edits have to fit in one message. */
+export const EDITS_BYTES_MAX: number = 3 * 1024 ** 2;
+
+/** `Entry.content` of a project's file, by its type in a tar and the SHA-256 of its data or its link's target. */
+export function contentOf(type: "0" | "2" | "6", hash = ""): string {
+  return type + hash;
+}
+
+export function packJson(value: unknown): Promise<Buffer> {
+  return promisify(gzip)(JSON.stringify(value), { level: 1 });
+}
+
+/** Throws InvalidArgument if the bytes are not compressed JSON, or if `isValid` rejects or throws. */
+export async function unpackJson<T>(bytes: Uint8Array, isValid: (value: T) => boolean): Promise<T> {
+  try {
+    const value = JSON.parse((await promisify(gunzip)(bytes, { maxOutputLength: LIST_BYTES_MAX })).toString()) as T;
+    if (!isValid(value)) throw invalid("it has an invalid entry");
+    return value;
+  } catch (error) {
+    throw causedBy(error, "InvalidArgument", "invalid list of files");
+  }
+}
+
+export function areEdits(edits: Edits): boolean {
+  const isEntry = ({ content, gid, mode, uid }: Entry): boolean =>
+    typeof content === "string" && [gid, mode, uid].every((each) => Number.isInteger(each) && each >= 0);
+  return edits.every(([name, entry]) => isListName(name) && (entry === null ? name !== "/" : isEntry(entry)));
+}
+
+export function areEntries(entries: Entries): boolean {
+  return areEdits(entries) && (entries as Edits).every(([, entry]) => entry !== null);
+}
