@@ -36,7 +36,7 @@ const DEPLOYER = words(`createNetwork, removeNetwork, createService, updateServi
   setRouteMaintenance,  planService, deployStack, removeStack, cancelDeployment, createFile, updateFile, setFile, removeFile, logs, capsules,
   listStackVolumes, removeStackVolume, listVolumes, inspectVolume, removeVolume, listBackupDestinations,
   maintainBackupDestination, GET /volumes, GET /volumes/{ref}, DELETE /volumes/{ref},
-  postponeExpiry, getStackVersions, dismissBackupAlerts, listDirectoryVolumes, replaceVolume,
+  postponeExpiry, getStackVersions, dismissBackupAlerts, listDirectoryVolumes, compareDirectory, replaceVolume,
   startBackup, listBackups, restoreVolume, restoreVolumes, cancelVolumeRestore, watchBackup,
   startRestoreTest, cancelRestoreTest, cancelVolumeOperation, cancelOperation,
   exec, portForward, copyFiles, storeFiles, replicateFiles, sendImage, resolveImage, POST /networks/create, DELETE /networks/{ref}, POST /secrets/create,

@@ -44,7 +44,13 @@ const mount = maskOf<Mount>()(
     "sharedStorage",
     "volumeStaysPlain",
   ],
-  { volumeOptions: hiddenValues, image: mountedImage, volumeSeed: mountedImage, filesChange: omitted, keptPaths: omitted },
+  {
+    volumeOptions: hiddenValues,
+    image: mountedImage,
+    volumeSeed: mountedImage,
+    filesChange: omitted,
+    keptPaths: omitted,
+  },
 );
 
 const healthcheck = maskOf<HealthConfig>()(["intervalMs", "timeoutMs", "retries", "startPeriodMs", "startIntervalMs"], {

@@ -20,6 +20,8 @@ import { isPlaceholder } from "../../../proto/model/volume/move.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 import { isFinished } from "./jobs.ts";
 import { mayRun } from "./writers.ts";
+import { isReason } from "../../../proto/base/reason.ts";
+import { mayBeMigrating } from "../../../proto/model/task/slow-start.ts";
 
 export interface Sent {
   readonly volume: string;
@@ -70,15 +72,13 @@ export function whyAwaitsFiles(tx: ReadTx, task: NormalizedTask): string | undef
 
 /** The tasks that must be replaced by ones that wait. `starting` are tasks that have a change and wait to start. */
 export function tasksOnOtherFiles(tx: ReadTx, starting: readonly NormalizedTask[]): readonly NormalizedTask[] {
-  const undone = tx.deployments
-    .all()
-    .filter(({ state }) => state === DeploymentState.ROLLING_BACK)
-    .flatMap((deployment) => sentBy(tx, deployment));
-  const failed = undone.flatMap((sent) =>
-    tx.volumes
-      .byName(sent.volume)
-      .flatMap(({ nodeId }) => tx.tasks.byNode(nodeId))
-      .filter((task) => mayRun(task) && hasChange(task, sent)),
+  const rollbacks = tx.deployments.all().filter(({ state }) => state === DeploymentState.ROLLING_BACK);
+  const failed = rollbacks.flatMap((deployment) =>
+    sentBy(tx, deployment).flatMap((sent) => {
+      const onNodes = tx.volumes.byName(sent.volume).flatMap(({ nodeId }) => tx.tasks.byNode(nodeId));
+      const tasks = onNodes.filter((task) => mayRun(task) && hasChange(task, sent));
+      return tasks.some(mayBeMigrating) && !isReason(deployment.why, "cancelled") ? [] : tasks;
+    }),
   );
   const behind = starting.filter(isPrepared).flatMap((task) => tasksBehind(tx, task));
   // A one-off command cannot be started again, so it is waited for.

@@ -22,6 +22,8 @@ import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 import { LOCAL, clientOf } from "./network-control.ts";
 import { leaderDefaults } from "./leader-defaults.ts";
+import type { StreamFrame } from "../../../proto/gen/streams.ts";
+import type { DirectoryQuery } from "../../../proto/gen/volumes.ts";
 
 const ROUNDS_MAX = 5_000;
 
@@ -36,6 +38,8 @@ export class StackCluster {
   readonly fake: FakeCluster = new FakeCluster();
   /** The plugins that each node lists on request. Undefined stands for a node that is too old to list them. */
   readonly drivers: Map<string, readonly string[] | undefined> = new Map();
+  /** How a node answers a question about a directory's files. */
+  compare: (query: DirectoryQuery) => AsyncIterable<StreamFrame> = () => Readable.from([]);
   readonly control: ClusterControl = createControl({
     ...leaderDefaults(),
     store: this.fake.store,
@@ -48,6 +52,8 @@ export class StackCluster {
     streams: {
       connect: ({ nodeId }, { open }) => {
         assert.equal(open.kind?.$case, "volumes");
+        const query = open.kind.value.directory;
+        if (query !== undefined) return this.compare(query);
         const names = this.drivers.has(nodeId) ? this.drivers.get(nodeId) : [];
         return Readable.from([{ frame: { $case: "volumes", value: { volumes: [], drivers: names && { names } } } }]);
       },

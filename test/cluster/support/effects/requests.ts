@@ -126,6 +126,7 @@ const VOLUMES: Requests = {
   restoreVolumes: (t) => ({ ...stack(t), overwrite: true, stop: true }),
   cancelVolumeRestore: (t) => ({ ref: data(t).volume }),
   listDirectoryVolumes: ({ name }) => ({ ref: name }),
+  compareDirectory: ({ name }) => ({ stack: name, query: { volume: `${name}_data` } }),
   replaceVolume: (t) => ({
     ...data(t),
     seed: MountedImage.create({
@@ -213,6 +214,7 @@ export const OWN_FAILURES: Readonly<Record<string, RegExp>> = {
   cancelVolumeRestore: /is not being restored/,
   cancelVolumeOperation: /has no such operation/,
   replaceVolume: /has no directory volume/,
+  compareDirectory: /has no directory volume/,
   steerUpdate: /nothing to pause/,
   cancelDeployment: /has no deploy/,
   cancelOperation: /not found/,

@@ -151,6 +151,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   listStackVolumes: { stack: "shop", name: "" },
   removeStackVolume: { stack: "shop", name: "shop_data" },
   listDirectoryVolumes: { ref: "shop" },
+  compareDirectory: { stack: "shop", nodeId: "", query: undefined },
   replaceVolume: { volume: "data", seed: undefined },
   restoreVolumes: { stack: "", destination: "", overwrite: false, stop: false },
   cancelVolumeRestore: { ref: "data" },

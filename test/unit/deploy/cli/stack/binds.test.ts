@@ -2,10 +2,7 @@
 
 import assert from "node:assert/strict";
 import { rmSync, symlinkSync, truncateSync } from "node:fs";
-import { Readable } from "node:stream";
 import { test } from "node:test";
-import { RestoreVolumeResponse } from "../../../../../proto/gen/backup-control.ts";
-import { VolumeRestore_Phase } from "../../../../../proto/gen/backups.ts";
 import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
 import { BoundProject } from "./support/bound-project.ts";
 
@@ -79,13 +76,14 @@ test("data stays in its volume after down, in another checkout, with :ro and und
   assert.deepEqual(project.mounts("all"), ["shop_dir._x2e_/logs:/logs"]);
 });
 
-test("a new bind inside a volume has a note, and a checkout without its file replaces no task", async (t) => {
+test("a new bind inside a volume gets its files, and a checkout without its file replaces no task", async (t) => {
   const db = ["./db:/db", "./db/a:/a:ro"];
   const project = new BoundProject(t, { db }, { "db/a": "" });
   await project.up();
   project.write({ "db/init/b": "" });
   project.edit({ db, web: ["./db/init:/init:ro"] });
-  assert.deepEqual((await project.up("--keep=db")).match(/\d: \S+ comes from/g), ["3: ./db/init comes from"]);
+  await project.up();
+  assert.deepEqual(project.filesIn("shop_dir.db"), { a: "", "init/b": "" });
   const taskIds = (): readonly string[] => project.cluster.fake.view.tasks.all().map(({ id }) => id);
   const before = taskIds();
   rmSync(`${project.dir}/db`, { recursive: true });
@@ -101,82 +99,43 @@ test("settings under a key that no directory has get a note", async (t) => {
   ]);
 });
 
-test("a replacement needs a whole volume, a confirmation and a local directory, and a plan does none", async (t) => {
+test("a replacement needs a writable bind, a confirmation and a local directory, and a plan does none", async (t) => {
   const project = new BoundProject(t, { db: ["./db:/db"] }, { "db/a": "" });
   await project.up();
-  const replaceVolume = t.mock.fn();
-  project.control = { replaceVolume };
   const deployments = project.cluster.fake.view.deployments.all();
   const ends = async (flags: string, expected: number, message: RegExp): Promise<void> => {
     const { code, err } = await project.tryUp("--replace", ...flags.split(" "));
     assert.match(err, message);
     assert.equal(code, expected);
   };
-  await ends("db/a --yes", 1, /writable directories or files \(\.\/db\)/);
-  await ends("db/", 1, /deletes everything in volume shop_dir\.db.*add --yes/s);
-  await ends("db --yes --plan", 0, /deletes everything in volume shop_dir\.db/);
+  await ends("other --yes", 1, /writable binds, or a path in one \(\.\/db\)/);
+  await ends("db/", 1, /deletes what the services have written there in volume shop_dir\.db.*add --yes/s);
+  await ends("db --yes --plan", 0, /deletes what the services have written there in volume shop_dir\.db/);
   rmSync(`${project.dir}/db`, { recursive: true });
   await ends("db --yes", 1, /no such local directory/);
-  assert.deepEqual([replaceVolume.mock.callCount(), project.cluster.fake.view.deployments.all()], [0, deployments]);
+  assert.deepEqual(project.cluster.fake.view.deployments.all(), deployments);
 });
 
 test("nothing is replaced while another deploy is in progress", async (t) => {
   const project = new BoundProject(t, { db: ["./db:/db"] }, { "db/a": "" });
   await project.up();
-  const replaceVolume = t.mock.fn();
-  project.control = { replaceVolume };
+  project.serviceWrites("shop_dir.db", { a: "rows" });
   project.cluster.fake.commit((tx) => {
     for (const each of tx.deployments.all()) tx.deployments.update({ ...each, state: DeploymentState.DEPLOYING });
   });
   const { code, err } = await project.tryUp("--replace", "db", "--yes");
   assert.match(err, /stack shop is being deployed by/);
-  assert.deepEqual([code, replaceVolume.mock.callCount()], [1, 0]);
+  assert.deepEqual([code, project.filesIn("shop_dir.db")], [1, { a: "rows" }]);
 });
 
-test("a failure after a replacement says that the deploy is missing, and how to finish", async (t) => {
-  const project = new BoundProject(t, { db: ["./a:/a", "./b:/b"] }, { "a/x": "", "b/x": "" });
-  await project.up();
-  const errorAfter = async (...phases: VolumeRestore_Phase[]): Promise<string> => {
-    project.control = {
-      replaceVolume: () => Promise.resolve(RestoreVolumeResponse.create()),
-      watchBackup: () => Readable.from([{ restore: { phase: phases.shift(), error: "disk full" } }]),
-    };
-    const { code, err } = await project.tryUp("--replace", "a", "--replace", "b", "--yes");
-    assert.equal(code, 1);
-    return err;
-  };
-  const { COMPLETE, FAILED } = VolumeRestore_Phase;
-  assert.match(await errorAfter(FAILED), /failed to replace \.\/a, .* disk full\n$/);
-  assert.match(
-    await errorAfter(COMPLETE, FAILED),
-    /failed to replace \.\/b, .*\n.*previous services run on the new files\. .* again without --replace \.\/a\.\n$/,
-  );
-});
-
-test("a deploy that is rejected after its replacement says how to finish", async (t) => {
-  const project = new BoundProject(t, { db: ["./db:/db"] }, { "db/a": "" });
-  await project.up();
-  project.control = {
-    replaceVolume: () => {
-      project.cluster.fake.commit((tx) => {
-        for (const each of tx.deployments.all()) tx.deployments.update({ ...each, state: DeploymentState.DEPLOYING });
-      });
-      return Promise.resolve(RestoreVolumeResponse.create());
-    },
-    watchBackup: () => Readable.from([{ restore: { phase: VolumeRestore_Phase.COMPLETE } }]),
-  };
-  const { code, err } = await project.tryUp("--replace", "db", "--yes");
-  assert.match(err, /stack shop is being deployed by.*\n.* again without --replace \.\/db\.\n$/);
-  assert.equal(code, 1);
-});
-
-test("replacing a directory says that a volume inside it is left alone", async (t) => {
+test("replacing a directory leaves a volume inside it alone", async (t) => {
   const project = new BoundProject(t, { db: ["./data/db:/db"] }, { "data/db/a": "" });
   await project.up();
   project.edit({ db: ["./data/db:/db"], all: ["./data:/data"] });
   await project.up();
-  assert.match(await project.up("--plan", "--replace", "data"), /\.\/data\/db is a separate volume/);
-  assert.doesNotMatch(await project.up("--plan", "--replace", "data/db"), /separate volume/);
+  project.serviceWrites("shop_dir.data.db", { a: "rows" });
+  await project.up("--replace", "data", "--yes");
+  assert.deepEqual(project.filesIn("shop_dir.data.db"), { a: "rows" });
 });
 
 test("a renamed service takes over its directory only with --remove-orphans, and orphans are noted", async (t) => {

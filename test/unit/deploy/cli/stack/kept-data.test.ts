@@ -26,7 +26,13 @@ async function written(t: TestContext): Promise<BoundProject> {
   const [{ source: volume, volumeSeed } = Mount.create()] = project.mountsOf("web");
   const state = { content: volumeSeed?.files?.content ?? "", replacedAtMs: 0, changed: true };
   const files = [{ volume, hostname: "a", state }];
-  project.control = { listDirectoryVolumes: () => Promise.resolve({ volumes: [], files }) };
+  const { listDirectoryVolumes } = project.cluster.client;
+  project.control = {
+    async listDirectoryVolumes(request) {
+      const { keptPaths } = project.mountsOf("web")[0] ?? {};
+      return { ...(await listDirectoryVolumes(request)), files, kept: keptPaths ? { [volume]: keptPaths } : {} };
+    },
+  };
   return project;
 }
 
@@ -51,7 +57,10 @@ test("a file that changed on both sides stops the deploy until it is replaced", 
   const { code, err } = await project.tryUp();
   assert.match(err, /nothing was changed:\n.*changed both here and in volume .* up --replace \.\/app.db/);
   assert.deepEqual([code, taskIds(project), project.uploads.size], [1, before, 1]);
-  assert.match(await project.up("--keep", "./app.db"), /up to date/);
+  const tasks = taskIds(project);
+  await project.up("--keep", "./app.db");
+  assert.match(await project.up(), /its local change is not deployed.*up to date/s);
+  assert.deepEqual(taskIds(project), tasks);
   await project.up("--replace", "./app.db", "--yes");
   assert.ok(project.mountsOf("web")[0]?.volumeSeed?.files?.replacedAtMs);
   project.control = {};
@@ -252,9 +261,14 @@ test("a global service has the seed of its directory after down and up, for node
   );
   await project.up();
   const volumes = [
-    { name: "shop_dir.conf", path: "./conf", content: project.mountsOf("web")[0]?.volumeSeed?.files?.content ?? "" },
+    {
+      name: "shop_dir.conf",
+      path: "./conf",
+      content: project.mountsOf("web")[0]?.volumeSeed?.files?.content ?? "",
+      nodeIds: [],
+    },
   ];
-  project.control = { listDirectoryVolumes: () => Promise.resolve({ volumes, files: [] }) };
+  project.control = { listDirectoryVolumes: () => Promise.resolve({ volumes, files: [], kept: {}, nextChangeMs: 1 }) };
   await project.cluster.remove();
   await project.up();
   assert.deepEqual(project.sent("web"), ["a"]);

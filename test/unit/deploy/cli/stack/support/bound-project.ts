@@ -2,15 +2,16 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { mkdirSync, mkdtempSync, readFileSync, readdirSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
 import type { TestContext } from "node:test";
-import { type ImageVolumes, type Mount, Mount_Type } from "../../../../../../proto/gen/specs.ts";
+import { type ImageVolumes, type Mount } from "../../../../../../proto/gen/specs.ts";
 import { hasEnded } from "../../../../../../proto/model/service/stack.ts";
-import { DIRECTORY_LABEL } from "../../../../../../proto/model/volume/directory.ts";
 import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../../support/cli/run-command.ts";
 import { StackCluster } from "../../../../../support/clusters/stack-cluster.ts";
+import { ProjectDisk } from "./project-disk.ts";
+
+const ROUNDS_MAX = 5_000;
 
 /** By service, its `volumes` or all of its keys. */
 type Services = Readonly<Record<string, object>>;
@@ -23,6 +24,7 @@ export class BoundProject {
   digest = "";
   /** The entries of each uploaded archive, by digest. */
   readonly uploads: Map<string, readonly string[]> = new Map();
+  readonly disk: ProjectDisk;
   dir: string;
   isRemote = false;
   env: Readonly<Record<string, string>> = {};
@@ -30,18 +32,31 @@ export class BoundProject {
   imageVolumes: ImageVolumes | undefined = { paths: [] };
 
   constructor(t: TestContext, services: Services, files: Readonly<Record<string, string>> = {}) {
-    const home = realpathSync(mkdtempSync(join(tmpdir(), "binds-")));
-    t.after(() => rmSync(home, { recursive: true }));
+    const home = realpathSync(mkdtempSync("/dev/shm/binds-"));
+    t.after(() => rmSync(home, { recursive: true, force: true, maxRetries: 5 }));
+    this.disk = new ProjectDisk(join(home, "node"));
     this.dir = join(home, "shop");
     this.edit(services);
     this.write(files);
   }
 
-  write(files: Readonly<Record<string, string>>): void {
+  write(files: Readonly<Record<string, string>>, dir: string = this.dir): void {
     for (const [name, text] of Object.entries(files)) {
-      mkdirSync(dirname(join(this.dir, name)), { recursive: true });
-      writeFileSync(join(this.dir, name), text);
+      mkdirSync(dirname(join(dir, name)), { recursive: true });
+      writeFileSync(join(dir, name), text);
     }
+  }
+
+  serviceWrites(volume: string, files: Readonly<Record<string, string>>): void {
+    this.write(files, this.disk.dirOf(volume));
+  }
+
+  /** The content of each regular file in the cluster's copy. */
+  filesIn(volume: string): Record<string, string> {
+    const dir = this.disk.dirOf(volume);
+    const files = readdirSync(dir, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+    const paths = files.map(({ name, parentPath }) => join(parentPath, name));
+    return Object.fromEntries(paths.map((path) => [relative(dir, path), readFileSync(path, "utf8")]));
   }
 
   /** Each service takes one line, from line 2. */
@@ -97,7 +112,8 @@ export class BoundProject {
   }
 
   run(words: readonly string[]): Promise<CommandOutcome> {
-    const { cluster, imageVolumes: volumes, uploads } = this;
+    const { cluster, disk, imageVolumes: volumes, uploads } = this;
+    cluster.compare = (query) => disk.answer(query);
     return runCommand(words, {
       env: { DOCKER_CONFIG: "/nonexistent", HOME: "/home/ann", PWD: this.dir, ...this.env },
       isRemote: this.isRemote,
@@ -110,9 +126,11 @@ export class BoundProject {
           const lines = execFileSync("tar", ["tv"], { input, encoding: "utf8" }).trim().split("\n");
           const names = lines
             .slice(1)
+            .filter((line) => line.includes(" files/"))
             .map((line) => line.replace(/^.* files\/|\/$/g, "") + (line.startsWith("d") ? "/" : ""));
           const digest = `sha256:${String(uploads.size + 1).padStart(64, "0")}`;
           uploads.set(digest, names.sort());
+          disk.store(digest, input);
           yield { digest };
         },
       },
@@ -122,26 +140,19 @@ export class BoundProject {
         async *replicateFiles({ digest }) {
           yield await Promise.resolve({ found: uploads.has(digest) });
         },
-        watchDeployment: (request, options) => {
-          cluster.until(() => cluster.fake.view.deployments.all().every(hasEnded));
-          this.#reportVolumes();
-          return cluster.client.watchDeployment(request, options);
+        async *watchDeployment(request, options) {
+          const { fake } = cluster;
+          const isBusy = (): boolean =>
+            !fake.view.deployments.all().every(hasEnded) ||
+            fake.view.volumeJobs.all().some(({ work }) => work?.$case === "settle");
+          for (let round = 0; isBusy(); round += 1) {
+            assert.ok(round < ROUNDS_MAX, "the deployment does not end");
+            if (!fake.run() && !fake.step()) fake.nowMs += 1_000;
+            await disk.follow(fake);
+          }
+          yield* cluster.client.watchDeployment(request, options);
         },
       },
-    });
-  }
-
-  /** Does what a node does when it has created a directory's volume. */
-  #reportVolumes(): void {
-    this.cluster.fake.commit((tx) => {
-      const mounts = tx.services.all().flatMap(({ spec }) => spec.task.container.mounts);
-      for (const { source, type, volumeLabels, volumeSeed } of mounts) {
-        const path = volumeLabels[DIRECTORY_LABEL];
-        if (type !== Mount_Type.VOLUME || path === undefined) continue;
-        const directory = { path, content: volumeSeed?.files?.content ?? "" };
-        for (const copy of tx.volumes.byName(source))
-          tx.volumes.update({ ...copy, stack: "shop", directory: copy.directory ?? directory });
-      }
     });
   }
 }
