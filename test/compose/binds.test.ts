@@ -31,7 +31,7 @@ test("directories and anonymous volumes keep their data through down and a new p
   await project.run("down");
 
   const edited = compose({ app: "./site:/site", web: "./site/uploads:/uploads:ro, ./site/logs:/logs" });
-  project.write({ "compose.yml": edited, "site/uploads/first": "edited " });
+  project.write({ "compose.yml": edited, "site/uploads/first": "edited ", "site/uploads/new": "laptop " });
   await assert.rejects(project.run("up"), /--keep \.\/site\/uploads.*--replace \.\/site\/uploads/);
   await project.run("up", "--keep", "./site/uploads");
   await project.exec("web", "cat /uploads/new > /logs/copy");
@@ -65,7 +65,11 @@ services:
   project.write({ "app.db": "three" });
   await assert.rejects(project.run("up"), /changed both here and in volume .* --replace \.\/app.db/);
   assert.equal(await content(), "two orders!");
-  await project.run("up", "--replace", "./app.db", "--yes");
+  project.write({ "broken.yml": "services: {app: {command: [/absent]}}" });
+  const replace = ["--replace", "./app.db", "--yes"];
+  await assert.rejects(project.run("up", "-f", "compose.yml", "-f", "broken.yml", ...replace), /rolled back/);
+  assert.equal(await content(), "two orders!");
+  await project.run("up", ...replace);
   assert.equal(await content(), "three");
   assert.match(await project.run("up"), /is up to date/);
 });

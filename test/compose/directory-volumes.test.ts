@@ -1,4 +1,4 @@
-// A directory's volume is filled once, and follows a move, a restore, a deployer's replacement and a failover.
+// A directory's volume takes a deployer's edits and replacements, also after a move, a restore and a failover.
 
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -8,7 +8,7 @@ import { eventually } from "../cluster/support/timeouts.ts";
 import { Project } from "./support/project.ts";
 
 const VOLUME = "shop_dir.data";
-const CHANGED = /has local changes/;
+const CHANGED = /changed both here/;
 const lab = await openTestLab({ name: "seed", workers: 2 });
 const deploy = { placement: { constraints: ["node.role==worker"] }, update_config: { monitor: "100ms" } };
 const base = { image: "tsswarm/demo:1", stop_grace_period: "0s", deploy };
@@ -35,7 +35,7 @@ async function contentsOnceRunning(): Promise<string> {
   return contents();
 }
 
-test("it is filled once, and not again after a move", async () => {
+test("it is filled once, and takes an edit after a move", async () => {
   await project.run("up");
   assert.equal(await contents(), "33:750 conf sample one");
   await project.exec("db", "mv /data/sample /data/rows");
@@ -46,13 +46,16 @@ test("it is filled once, and not again after a move", async () => {
     async () => (await lab.tsswarm(source, ["volume", "rm", "--local", VOLUME])).code === 0 || undefined,
   );
   assert.equal(await contentsOnceRunning(), "33:750 conf rows one");
+  project.write({ "data/conf": "edited\n" });
+  await project.run("up");
+  assert.equal(await contents(), "33:750 conf rows edited");
 });
 
 test("up gives it a size and replicas", async () => {
   const volumes = { "dir.data": { driver_opts: { size: "128m", replicas: 2, "replica-interval": "10s" } } };
   project.write({ "compose.override.yml": JSON.stringify({ volumes }) });
   assert.doesNotMatch(await project.run("up"), CHANGED);
-  assert.equal(await contents(), "33:750 conf rows one");
+  assert.equal(await contents(), "33:750 conf rows edited");
   assert.equal(await lab.run("volume", "operations", "-q"), "");
   const [repository, passphrase] = [`${lab.scratch}/repository`, `${lab.scratch}/passphrase`];
   mkdirSync(repository);
@@ -60,19 +63,26 @@ test("up gives it a size and replicas", async () => {
   await lab.run("volume", "destination", "add", "disk", repository, "--passphrase-file", passphrase);
   await project.run("volume", "backup", VOLUME);
   await project.run("volume", "restore", VOLUME, "--overwrite", "--stop");
-  assert.equal(await contentsOnceRunning(), "33:750 conf rows one");
-  assert.doesNotMatch(await project.run("up", "--plan"), /local changes|filled once|plain directory/);
+  assert.equal(await contentsOnceRunning(), "33:750 conf rows edited");
+  assert.doesNotMatch(await project.run("up", "--plan"), /changed both|starts with|plain directory/);
 });
 
-test("a replacement returns once the services run on the local files", async () => {
+test("a replacement is undone by a rollback, and returns once the services run on the local files", async () => {
+  project.write({ "data/conf": "two\n", "broken.yml": "services: {web: {command: [/absent]}}" });
+  const files = ["compose.yml", "compose.override.yml", "broken.yml"].flatMap((file) => ["-f", file]);
+  await assert.rejects(project.run("up", ...files, "--replace", "./data", "--yes"), /rolled back/);
+  assert.equal(await contents(), "33:750 conf rows edited");
   await project.run("up", "--replace", "./data", "--yes");
   assert.match(await lab.run("service", "ls", "-f", "name=shop_db"), /1\/1/);
-  assert.equal(await contents(), "33:750 conf sample one");
-  assert.match(await project.run("up"), /up to date/);
-  project.write({ "data/conf": "two\n" });
-  await assert.rejects(project.run("up", "--plan"), CHANGED);
-  await project.run("up", "--replace", "./data", "--yes");
   assert.equal(await contents(), "33:750 conf sample two");
+  assert.match(await project.run("up"), /up to date/);
+});
+
+test("a restore is not replaced again", async () => {
+  await project.run("volume", "restore", VOLUME, "--overwrite", "--stop");
+  assert.equal(await contentsOnceRunning(), "33:750 conf rows edited");
+  await project.run("up");
+  assert.equal(await contents(), "33:750 conf rows two");
 });
 
 test("its replica gets the new files, and it outlives down", async () => {

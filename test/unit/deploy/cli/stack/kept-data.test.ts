@@ -12,6 +12,7 @@ import { VERSION } from "../../../../../proto/model/levels.ts";
 import { Mount, Mount_Type } from "../../../../../proto/gen/specs.ts";
 import { reportAnonymousVolumes } from "../../../../support/clusters/anonymous-volumes.ts";
 import { BoundProject } from "./support/bound-project.ts";
+import { copyOn, putCopies } from "../../../../../manager/mechanisms/volumes/copies.ts";
 
 const BIND = ["./app.db:/app.db"];
 const MOUNT = ["shop_file.app_x2e_db/files:/app.db"];
@@ -28,9 +29,13 @@ async function written(t: TestContext): Promise<BoundProject> {
   const files = [{ volume, hostname: "a", state }];
   const { listDirectoryVolumes } = project.cluster.client;
   project.control = {
-    async listDirectoryVolumes(request) {
+    async listDirectoryVolumes(request, options) {
       const { keptPaths } = project.mountsOf("web")[0] ?? {};
-      return { ...(await listDirectoryVolumes(request)), files, kept: keptPaths ? { [volume]: keptPaths } : {} };
+      return {
+        ...(await listDirectoryVolumes(request, options)),
+        files,
+        kept: keptPaths ? { [volume]: keptPaths } : {},
+      };
     },
   };
   return project;
@@ -260,18 +265,22 @@ test("a global service has the seed of its directory after down and up, for node
     { "conf/a": "" },
   );
   await project.up();
-  const volumes = [
-    {
-      name: "shop_dir.conf",
-      path: "./conf",
-      content: project.mountsOf("web")[0]?.volumeSeed?.files?.content ?? "",
-      nodeIds: [],
-    },
-  ];
-  project.control = { listDirectoryVolumes: () => Promise.resolve({ volumes, files: [], kept: {}, nextChangeMs: 1 }) };
+  const { fake } = project.cluster;
+  fake.commit((tx) => {
+    const copies = tx.nodes.all().map((node) => copyOn(tx, node, "shop_dir.conf"));
+    putCopies(
+      tx,
+      copies.map((copy) => ({ ...copy, reported: true, hasData: true })),
+    );
+  });
+  await project.disk.follow(fake);
   await project.cluster.remove();
   await project.up();
   assert.deepEqual(project.sent("web"), ["a"]);
+  assert.match(await project.up(), /is up to date/);
+  project.write({ "conf/b": "" });
+  await project.up();
+  assert.deepEqual([project.sent("web"), project.filesIn("shop_dir.conf")], [["a", "b"], { a: "", b: "" }]);
   assert.match(await project.up(), /is up to date/);
 });
 
