@@ -59,7 +59,7 @@ function waitsFor(view: ReadTx, task: NormalizedTask, now: UnixMs): string {
   if (move !== undefined) return `${waitingForMove(move)}; it only fetches the image and reserves resources there`;
   const [writer] = service === undefined ? [] : earlierWriters(view, service, task);
   if (writer !== undefined) return waitingFor(writer).reason;
-  const files = task.desiredState === TaskState.READY ? whyAwaitsFiles(view, task) : undefined;
+  const files = whyAwaitsFiles(view, task);
   if (files !== undefined) return files;
   const predecessor = predecessorOf(view, task);
   if (predecessor !== undefined && task.status.state === TaskState.READY)

@@ -27,17 +27,21 @@ interface Request {
 
 /** Leaves out the copies whose nodes do not answer, which check for conflicts themselves. Throws Unavailable if none does. */
 export async function copiesOf(client: OperationClient, { stack, unchanged = "-", volume }: Request): Promise<Copies> {
+  let failure = unavailable("the managers need an upgrade to compare files");
   const ask = async (nodeId: string) => {
     const copy: DirectoryCopy = { stack, nodeId, volume: volume.name };
-    const { files, ...state } = await lastSentTo(client, copy, unchanged);
-    return { ...state, copy, sent: new Map(files) };
+    try {
+      const { files, ...state } = await lastSentTo(client, copy, unchanged);
+      return [{ ...state, copy, sent: new Map(files) }];
+    } catch (error) {
+      if (!isSwarmError(error, "Unavailable")) throw error;
+      failure = error;
+      return [];
+    }
   };
-  const results = await Promise.allSettled(volume.nodeIds.map(ask));
-  const errors = results.flatMap((result): unknown[] => (result.status === "rejected" ? [result.reason] : []));
-  for (const error of errors) if (!isSwarmError(error, "Unavailable")) throw error;
-  const all = results.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
+  const all = (await Promise.all(volume.nodeIds.map(ask))).flat();
   const [latest] = all.sort((a, b) => b.changedAtMs - a.changedAtMs);
-  if (latest === undefined) throw errors[0] ?? unavailable("the managers need an upgrade to compare files");
+  if (latest === undefined) throw failure;
   return {
     ...latest,
     async conflictsWith(edits) {
