@@ -7,7 +7,7 @@ import { shortList } from "../../../proto/base/text.ts";
 import type { FilesChange } from "../../../proto/gen/specs.ts";
 import { FILES_ENTRY } from "../../../proto/model/image/project-files.ts";
 import { CHANGE_LABEL, DIRECTORY_LABEL, SEED_LABEL, changedAtOf } from "../../../proto/model/volume/directory.ts";
-import { type FileList, innermost } from "../../../proto/model/volume/file-list.ts";
+import type { FileList } from "../../../proto/model/volume/file-list.ts";
 import type { Step } from "../merge.ts";
 import type { VolumeSeed } from "../request.ts";
 import { type Directory, commitChange, discardLastChange, lastChange, recover } from "./journal.ts";
@@ -43,16 +43,8 @@ export async function applyChange(directory: Directory, sent: Sent, signal: Abor
   const conflicts = plan.conflicts.map((each) => Buffer.from(each.slice(1), "latin1").toString());
   if (conflicts.length > 0)
     throw fail(`a service has changed ${shortList(conflicts, FILES_SHOWN_MAX)} too: run "tsswarm up" to choose a side`);
-  const available = await availableSteps(plan.steps, source);
-  if (isPartial && available.length < plan.steps.length)
-    throw fail('it has missed earlier ones: run "tsswarm up" again');
-  // The list has the owner that earlier checkouts gave a file, and the seed has the owner in this one.
-  const zones = new Map(replaced);
-  const steps = available.map((step) =>
-    step.kind === "replace" && innermost(step.name, zones) !== true
-      ? { ...step, access: step.access ?? after.get(step.name) }
-      : step,
-  );
+  const steps = await availableSteps(plan.steps, source);
+  if (isPartial && steps.length < plan.steps.length) throw fail('it has missed earlier ones: run "tsswarm up" again');
   const content = volume.record.labels[SEED_LABEL] ?? "";
   const journal = { atMs: change.atMs, steps, replaced, content, files: [...before] };
   const outcome = { source: source.files, links: false, content: seed.files?.content ?? "", files: after };

@@ -1,7 +1,15 @@
 // Decides what a change of the project does to a directory's volume: a merge, except where files are replaced.
 
 import { posix } from "node:path";
-import { type FileList, innermost, selfAndParents } from "../../../proto/model/volume/file-list.ts";
+import {
+  type Access,
+  DIRECTORY,
+  type FileList,
+  innermost,
+  isSameAccess,
+  isSameEntry,
+  selfAndParents,
+} from "../../../proto/model/volume/file-list.ts";
 import type { SeedList } from "../../../proto/model/volume/sent-files.ts";
 import { type MergePlan, type Step, type VolumeReader, planMerge } from "../merge.ts";
 import { accessOf, atName, eachChild, entryAt, statAt, walk } from "./tree.ts";
@@ -48,6 +56,15 @@ export async function planChange(change: Change, source: Source, signal: AbortSi
   };
   const plan = await planEdits({ ...change, ...lists }, signal);
   const steps = new Map(plan.steps.map((step) => [step.name, step]));
+  for (const [name, next] of lists.after) {
+    const old = lists.before.get(name);
+    if (old === undefined || old.content[0] !== next.content[0] || isSameEntry(old, next)) continue;
+    const own = await atName({ root: change.data, name }, statAt);
+    if (own === undefined || own.isDirectory() !== (next.content === DIRECTORY)) continue;
+    const access = mergedAccess({ old, next, own });
+    if (old.content !== next.content && steps.has(name)) steps.set(name, { kind: "replace", name, access });
+    else if (!isSameAccess(old, next)) steps.set(name, { kind: "set access", name, access });
+  }
   const opened = new Set(["/", ...[...zones.keys()].flatMap((name) => [...selfAndParents(name)].slice(1))]);
   const roots = { own: change.data, source: source.files };
   for (const [name, isReplaced] of zones)
@@ -58,6 +75,16 @@ export async function planChange(change: Change, source: Source, signal: AbortSi
       .some((parent) => ["remove", "replace"].includes(steps.get(parent)?.kind ?? ""));
   const sorted = [...steps.keys()].sort().flatMap((name) => steps.get(name) ?? []);
   return { conflicts: plan.conflicts, steps: sorted.filter((step) => !isCovered(step)) };
+}
+
+/** Many programs take ownership of their files, so only what the user has changed is applied. */
+function mergedAccess({ next, old, own }: Readonly<Record<"next" | "old" | "own", Access>>): Access {
+  const changed = old.mode ^ next.mode;
+  return {
+    mode: (own.mode & 0o7777 & ~changed) | (next.mode & changed),
+    uid: old.uid === next.uid ? own.uid : next.uid,
+    gid: old.gid === next.gid ? own.gid : next.gid,
+  };
 }
 
 interface Replacing {

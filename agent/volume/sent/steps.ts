@@ -15,7 +15,7 @@ interface Trees {
   readonly saved: string;
 }
 
-/** Such a step concerns a directory, and not what is in it. */
+/** Such a step leaves the contents alone, so an empty directory with the same owner and mode is saved for it. */
 function isShallow({ kind }: Step): boolean {
   return kind === "set access" || kind === "remove if empty";
 }

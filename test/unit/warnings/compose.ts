@@ -25,7 +25,7 @@ export const COMPOSE: WarningTable = {
   requested: {
     "migrate-firewall": "The move needs --ignore firewall if the rule can block traffic.",
     "setting-dropped": "The deploy is rejected unless `--ignore` names the setting.",
-    "local-edits-not-sent": "`up` is rejected unless `--keep` names the directory.",
+    "local-edits-not-sent": "`up` is rejected unless `--keep` names the path, or did so earlier.",
     "read-as-written": "The value is used exactly as the file's format defines it.",
     "path-on-node": "An absolute path means the node's own directory.",
     "bridge-network": "The file asks for a bridge, which is local to a node.",

@@ -53,7 +53,13 @@ export async function keptSubpaths(directory: Directory, keeping: Keeping): Prom
 
 async function leftOut(directory: Directory, keeping: Keeping, subpath: string): Promise<Edits> {
   const name = nameOf(subpath);
-  if (!hasFiles(directory.scope.local.inspect(pathOf(directory.source, name)).real)) return [];
+  const { scope, source } = directory;
+  const bind =
+    source.written
+      .filter((each) => isWithin(subpath, each))
+      .sort()
+      .at(-1) ?? "";
+  if (!hasFiles(scope.local.inspect(pathOf(source, nameOf(bind))).real)) return [];
   const zones = zonesIn(directory, keeping);
   const own = [name, ...companionsOf(name)].flatMap((each) => zones.get(each) ?? []);
   const [copies, scanned] = [await keeping.copies(), await scanZones(directory, zones, own)];

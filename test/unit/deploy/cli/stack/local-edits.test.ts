@@ -70,6 +70,15 @@ test("--keep sends nothing, is remembered also after down, and ends with the con
   assert.equal((await project.tryUp()).code, 1);
 });
 
+test("a deletion that --keep leaves out is named too", async (t) => {
+  const project = new BoundProject(t, { web: ["./site:/site"] }, { "site/a": "1", "site/b": "1" });
+  await project.up();
+  project.serviceWrites(SITE, { a: "theirs" });
+  rmSync(`${project.dir}/site/a`);
+  for (const flags of [["--keep=site/a"], []]) assert.match(await project.up(...flags), /not deployed: a$/m);
+  assert.deepEqual(project.filesIn(SITE), { a: "theirs", b: "1" });
+});
+
 test("a SQLite file and its journal count as one", async (t) => {
   const project = new BoundProject(t, { web: ["./site:/site"] }, { "site/app.db": "1", "site/code": "1" });
   await project.up();
@@ -159,7 +168,9 @@ test("modes and symlinks are sent, and a file keeps the owner that its service g
   );
   await project.up();
   const data = project.disk.dirOf(SITE);
-  chownSync(`${data}/page`, 33, 33);
+  for (const name of ["page", "run"]) chownSync(`${data}/${name}`, 33, 33);
+  project.serviceWrites(SITE, { run: "theirs" });
+  chmodSync(`${project.dir}/site/page`, 0o755);
   chmodSync(`${project.dir}/site/run`, 0o755);
   chmodSync(`${project.dir}/site/tmp`, 0o777);
   symlinkSync("/etc", `${project.dir}/site/link`);
