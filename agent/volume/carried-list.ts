@@ -2,7 +2,7 @@
 // on the copy may already have other files.
 
 import { LIST_LABEL } from "../../proto/model/volume/directory.ts";
-import { type Entries, areEntries, packJson, unpackJson } from "../../proto/model/volume/sent-files.ts";
+import { type Entries, areEntries, packJson, unpackJson } from "../../proto/rpc/sent-files.ts";
 import { originIn, readList, writeList } from "./image-files.ts";
 import type { StoredVolume } from "./types.ts";
 

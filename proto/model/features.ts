@@ -128,6 +128,12 @@ export const FEATURES: readonly Feature[] = [
     fields: ["Task.kept.service.deployers?", "Task.kept.networks.deployers?", "Task.kept.networks.sharedNames?"],
     otherwise: "store",
   },
+  {
+    level: 5,
+    what: "the names of a kept task's service",
+    fields: ["Task.kept.service.discovery?"],
+    otherwise: "store",
+  },
   // If an older manager drops it, the order counts as old.
   { level: 5, what: "the age of an ACME order", fields: ["Certificate.order.createdAtMs?"], otherwise: "store" },
   // If an older manager drops it, `doctor --cluster` no longer lists these nodes.

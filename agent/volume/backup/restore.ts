@@ -7,8 +7,7 @@ import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import type { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
 import type { StoredBackup } from "../../../proto/model/volume/repository.ts";
 import { unpackList } from "../carried-list.ts";
-import { LIST_BYTES_MAX } from "../../../proto/model/volume/sent-files.ts";
-import { withoutEarlierChanges } from "../../../proto/model/volume/directory.ts";
+import { LIST_BYTES_MAX } from "../../../proto/rpc/sent-files.ts";
 import { checkStack } from "../request.ts";
 import { despitePrune } from "../restic/pack-index.ts";
 import { LONG, type Remote, type Restic } from "../restic/restic.ts";
@@ -101,7 +100,7 @@ async function downloadOnce(
     if (fillsHoles) await digHoles(dir, signal);
     return "done";
   };
-  const template = withoutEarlierChanges(restoredVolume(job.volume, manifest, work), job.meta?.createdAtMs ?? 0);
+  const template = restoredVolume(job.volume, manifest, work);
   const needBytes = fillsHoles ? sizeBytes : manifest.allocatedBytes;
   const filling = { stagedId: work.stagedId, template, needBytes, worstBytes: sizeBytes, entries, fill };
   const { dir, path, warnings } = await fillStaged(deps, filling, signal).catch((error: unknown) => {

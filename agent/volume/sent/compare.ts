@@ -14,7 +14,7 @@ import {
   areEdits,
   packJson,
   unpackJson,
-} from "../../../proto/model/volume/sent-files.ts";
+} from "../../../proto/rpc/sent-files.ts";
 import type { LocalVolumes } from "../local.ts";
 import type { FetchSeed } from "../seed.ts";
 import { onlyRoot } from "./change.ts";

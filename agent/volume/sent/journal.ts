@@ -9,7 +9,7 @@ import { syncDirectory, writeAtomic } from "../../../proto/base/durable.ts";
 import { readJsonFile } from "../../../proto/base/json-file.ts";
 import { CHANGE_LABEL, LIST_LABEL, SEED_LABEL, changedAtOf } from "../../../proto/model/volume/directory.ts";
 import type { FileList } from "../../../proto/model/volume/file-list.ts";
-import type { Entries, SeedList } from "../../../proto/model/volume/sent-files.ts";
+import type { Entries, SeedList } from "../../../proto/rpc/sent-files.ts";
 import type { VolumeCatalog } from "../catalog.ts";
 import { exists } from "../content.ts";
 import { listPath } from "../image-files.ts";

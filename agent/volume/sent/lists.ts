@@ -7,13 +7,7 @@ import { exhausted, invalid } from "../../../proto/base/errors.ts";
 import { FILES_ENTRIES_MAX, FILES_ENTRY } from "../../../proto/model/image/project-files.ts";
 import { LIST_LABEL } from "../../../proto/model/volume/directory.ts";
 import { type Entry, type FileList, isListName } from "../../../proto/model/volume/file-list.ts";
-import {
-  LIST_BYTES_MAX,
-  LIST_ENTRY,
-  type SeedList,
-  areEntries,
-  unpackJson,
-} from "../../../proto/model/volume/sent-files.ts";
+import { LIST_BYTES_MAX, LIST_ENTRY, type SeedList, areEntries, unpackJson } from "../../../proto/rpc/sent-files.ts";
 import { digestOf, readList, writeList } from "../image-files.ts";
 import type { StoredVolume } from "../types.ts";
 import { atName, entryAt, statAt, walk } from "./tree.ts";

@@ -10,7 +10,7 @@ import {
   isSameEntry,
   selfAndParents,
 } from "../../../proto/model/volume/file-list.ts";
-import type { SeedList } from "../../../proto/model/volume/sent-files.ts";
+import type { SeedList } from "../../../proto/rpc/sent-files.ts";
 import { type MergePlan, type Step, type VolumeReader, planMerge } from "../merge.ts";
 import { accessOf, atName, eachChild, entryAt, statAt, walk } from "./tree.ts";
 

@@ -7,7 +7,7 @@ import * as fs from "node:fs/promises";
 import { unlessMissing } from "../../../proto/base/disk.ts";
 import { exhausted, hasErrno, preconditionError } from "../../../proto/base/errors.ts";
 import { type Access, DIRECTORY, type Entry } from "../../../proto/model/volume/file-list.ts";
-import { contentOf } from "../../../proto/model/volume/sent-files.ts";
+import { contentOf } from "../../../proto/rpc/sent-files.ts";
 
 const O_PATH = 0o10000000;
 /** Each level holds descriptors. */

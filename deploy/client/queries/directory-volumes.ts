@@ -10,7 +10,7 @@ import {
   areEntries,
   packJson,
   unpackJson,
-} from "../../../proto/model/volume/sent-files.ts";
+} from "../../../proto/rpc/sent-files.ts";
 import type { OperationClient } from "../operation.ts";
 
 export type DirectoryCopy = Readonly<Record<"nodeId" | "stack" | "volume", string>>;

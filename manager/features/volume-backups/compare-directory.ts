@@ -4,7 +4,7 @@ import { invalid, notFound, unavailable } from "../../../proto/base/errors.ts";
 import type { StreamFrame } from "../../../proto/gen/streams.ts";
 import type { CompareDirectoryRequest, CompareDirectoryResponse } from "../../../proto/gen/volumes.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
-import { EDITS_BYTES_MAX, LIST_BYTES_MAX } from "../../../proto/model/volume/sent-files.ts";
+import { EDITS_BYTES_MAX, LIST_BYTES_MAX } from "../../../proto/rpc/sent-files.ts";
 import { type NodeQueryDeps, queryNode } from "../../mechanisms/calls/query-nodes.ts";
 import { deployedServices } from "../../persistence/store/lookups.ts";
 import { directoryVolumes } from "./directories.ts";

@@ -21,13 +21,11 @@ export function changedAtOf({ labels }: { readonly labels: Readonly<Record<strin
   return Number(labels[CHANGE_LABEL]) || 0;
 }
 
-/** For a restored volume, whose data a `--replace` that its services still carry must not delete again. */
-export function withoutEarlierChanges<T extends { readonly labels: Readonly<Record<string, string>> }>(
-  volume: T,
-  atMs: number,
-): T {
-  if (!(DIRECTORY_LABEL in volume.labels || FILE_LABEL in volume.labels)) return volume;
-  return { ...volume, labels: { ...volume.labels, [CHANGE_LABEL]: String(Math.max(atMs, changedAtOf(volume))) } };
+/** Labels for a restored volume, whose data a `--replace` that its services still carry must not delete again. */
+export function restoredLabels(mount: Mount | undefined, atMs: number): Mount["volumeLabels"] {
+  const labels = mount?.volumeLabels ?? {};
+  if (!(DIRECTORY_LABEL in labels || FILE_LABEL in labels)) return labels;
+  return { ...labels, [CHANGE_LABEL]: String(Math.max(Math.floor(atMs), mount?.filesChange?.atMs ?? 0)) };
 }
 
 /** Whether a task with this mount of the change's volume would notice it. */

@@ -9,7 +9,7 @@ import { TAR_END, memberHeader } from "../../../../proto/base/tar-blocks.ts";
 import { type HostMember, dataOf } from "../../pack.ts";
 import { type ListOptions, hasLinuxOwners, hostPathOf, listFiles, listName } from "./list-files.ts";
 import { DIRECTORY, type Entry, type FileList } from "../../../../proto/model/volume/file-list.ts";
-import { LIST_ENTRY, contentOf } from "../../../../proto/model/volume/sent-files.ts";
+import { LIST_ENTRY, contentOf } from "../../../../proto/rpc/sent-files.ts";
 
 export interface ScannedFiles {
   readonly kind: "file" | "directory";

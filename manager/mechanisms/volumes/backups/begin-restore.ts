@@ -22,6 +22,7 @@ import { restoreTargetOf } from "./restore-target.ts";
 import { type Replacement, tasksInTheWay, whyNotReplaceable } from "./restores.ts";
 import { ownersOf } from "./users.ts";
 import { SWITCHING, checkVolumeStart } from "../operations/sources.ts";
+import { restoredLabels } from "../../../../proto/model/volume/directory.ts";
 
 /** Includes those that ended in the last hour. */
 const RESTORES_MAX = 1_000;
@@ -110,7 +111,7 @@ export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunResto
     destinationId: destination?.id ?? "",
     seed,
     options: options ?? {},
-    labels: { ...mount?.volumeLabels, ...(label === undefined ? {} : { [STACK_LABEL]: label }) },
+    labels: { ...restoredLabels(mount, tx.atMs), ...(label === undefined ? {} : { [STACK_LABEL]: label }) },
   });
   tx.volumeRestores.create(restore);
   createJob(tx, { id: newId(), ownerId: id, volume, nodeId: node.id, work: { $case: "restore", value } });

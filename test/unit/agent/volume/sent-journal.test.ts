@@ -14,7 +14,7 @@ import { silentLogger as logger } from "../../../../proto/base/log.ts";
 import { systemRandom as random } from "../../../../proto/base/random.ts";
 import { FilesChange, MountedImage } from "../../../../proto/gen/specs.ts";
 import { DIRECTORY_LABEL, changedAtOf } from "../../../../proto/model/volume/directory.ts";
-import { packJson } from "../../../../proto/model/volume/sent-files.ts";
+import { packJson } from "../../../../proto/rpc/sent-files.ts";
 
 const { signal } = new AbortController();
 const FIRST = { code: "1", "old/a": "", swap: "", "db/table": "1" };
@@ -49,9 +49,9 @@ test("a crash leaves the files of one version", async (t) => {
   const list = { ...(await listOfSeed(join(home, "2"), signal)), replaced: [["/db", true]] };
   writeFileSync(join(home, "2/list"), await packJson(list));
   const volumes = await opened(join(home, "node"));
-  const request = { name: "v", driver: "", options: {}, labels: { [DIRECTORY_LABEL]: "." }, seed: seedOf("1") };
+  const request = { name: "site", driver: "", options: {}, labels: { [DIRECTORY_LABEL]: "." }, seed: seedOf("1") };
   await volumes.create(request, signal);
-  write(volumes.dirOf("v"), OWN);
+  write(volumes.dirOf("site"), OWN);
 
   // The code checks its signal before each file, so the disk is copied there as a crash would leave it.
   const crashes: string[] = [];
@@ -59,7 +59,7 @@ test("a crash leaves the files of one version", async (t) => {
     throwIfAborted() {
       const dir = join(home, `crash-${crashes.length}`);
       mkdirSync(dir);
-      execFileSync("cp", ["-a", join(home, "node/v"), dir]);
+      execFileSync("cp", ["-a", join(home, "node/site"), dir]);
       crashes.push(dir);
     },
   });
@@ -69,18 +69,21 @@ test("a crash leaves the files of one version", async (t) => {
   ];
   const change = FilesChange.create({ atMs: 10, replaces: true });
   const sent = { change, seed: seedOf("2"), blocker: undefined };
-  await volumes.withDirectory("v", (directory) => applyChange(directory, sent, copying), signal);
-  assert.deepEqual(read(volumes.dirOf("v")), after);
-  await volumes.withDirectory("v", (directory) => undoChange(directory, change, copying), signal);
-  assert.deepEqual(read(volumes.dirOf("v")), before);
+  await volumes.withDirectory("site", (directory) => applyChange(directory, sent, copying), signal);
+  assert.deepEqual(read(volumes.dirOf("site")), after);
+  await volumes.withDirectory("site", (directory) => undoChange(directory, change, copying), signal);
+  assert.deepEqual(read(volumes.dirOf("site")), before);
 
-  const mixtures = new Set(crashes.map((dir) => JSON.stringify(read(join(dir, "v/_data")))));
+  const mixtures = new Set(crashes.map((dir) => JSON.stringify(read(join(dir, "site/_data")))));
   assert.ok(mixtures.size > 8, `only ${mixtures.size} states were seen`);
   for (const dir of crashes) {
     const restarted = await opened(dir);
-    await restarted.withDirectory("v", recover, signal);
-    assert.deepEqual(read(restarted.dirOf("v")), changedAtOf(restarted.get("v")) === change.atMs ? after : before);
-    await restarted.withDirectory("v", (directory) => undoChange(directory, change, signal), signal);
-    assert.deepEqual(read(restarted.dirOf("v")), before);
+    await restarted.withDirectory("site", recover, signal);
+    assert.deepEqual(
+      read(restarted.dirOf("site")),
+      changedAtOf(restarted.get("site")) === change.atMs ? after : before,
+    );
+    await restarted.withDirectory("site", (directory) => undoChange(directory, change, signal), signal);
+    assert.deepEqual(read(restarted.dirOf("site")), before);
   }
 });

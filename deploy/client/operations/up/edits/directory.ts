@@ -3,7 +3,7 @@
 import type { Mount } from "../../../../../proto/gen/specs.ts";
 import type { DirectoryVolume } from "../../../../../proto/gen/volumes.ts";
 import { selfAndParents } from "../../../../../proto/model/volume/file-list.ts";
-import type { Edits } from "../../../../../proto/model/volume/sent-files.ts";
+import type { Edits } from "../../../../../proto/rpc/sent-files.ts";
 import type { StackScope } from "../../../../docker/compose/stack/scope.ts";
 import type { LocalSource } from "../../../../docker/compose/up/binds.ts";
 import type { OperationClient } from "../../../operation.ts";

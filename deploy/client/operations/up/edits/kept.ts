@@ -5,7 +5,7 @@ import { isWithin } from "../../../../../proto/base/path.ts";
 import { shortList } from "../../../../../proto/base/text.ts";
 import { asWarning } from "../../../../../proto/base/warning.ts";
 import { DIRECTORY, companionsOf } from "../../../../../proto/model/volume/file-list.ts";
-import type { Edits } from "../../../../../proto/model/volume/sent-files.ts";
+import type { Edits } from "../../../../../proto/rpc/sent-files.ts";
 import { hasFiles } from "../../stack/has-files.ts";
 import type { Choices } from "../choices.ts";
 import type { Copies } from "./copies.ts";

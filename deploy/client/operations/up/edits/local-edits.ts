@@ -9,7 +9,7 @@ import {
   isSameEntry,
   selfAndParents,
 } from "../../../../../proto/model/volume/file-list.ts";
-import type { Edits } from "../../../../../proto/model/volume/sent-files.ts";
+import type { Edits } from "../../../../../proto/rpc/sent-files.ts";
 import { runGit } from "../../../git.ts";
 import type { ScannedFiles } from "../scan-files.ts";
 import { textOf } from "./zones.ts";

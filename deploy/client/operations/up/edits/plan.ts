@@ -5,7 +5,7 @@
 import { errorText, isSwarmError } from "../../../../../proto/base/errors.ts";
 import { shellWord } from "../../../../../proto/base/shell.ts";
 import { shortList } from "../../../../../proto/base/text.ts";
-import type { Conflicts, Edits } from "../../../../../proto/model/volume/sent-files.ts";
+import type { Conflicts, Edits } from "../../../../../proto/rpc/sent-files.ts";
 import type { Choices } from "../choices.ts";
 import type { ScannedFiles } from "../scan-files.ts";
 import { type Copies, copiesOf } from "./copies.ts";

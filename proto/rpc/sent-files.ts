@@ -2,8 +2,8 @@
 
 import { promisify } from "node:util";
 import { gunzip, gzip } from "node:zlib";
-import { causedBy, invalid } from "../../base/errors.ts";
-import { type Entry, isListName } from "./file-list.ts";
+import { causedBy, invalid } from "../base/errors.ts";
+import { type Entry, isListName } from "../model/volume/file-list.ts";
 
 export type Entries = readonly (readonly [name: string, entry: Entry])[];
 /** Null deletes the name. */
