@@ -1,4 +1,4 @@
-// Applies a deploy's edits to a directory's volume, and undoes them. Call these functions under the volume's lock.
+// Applies a deploy's edits to a directory's volume. Call it under the volume's lock.
 // Invariant: what a service has written is lost only inside a path that `up --replace` named.
 
 import { join } from "node:path";
@@ -6,11 +6,11 @@ import { type SwarmError, preconditionError } from "../../../proto/base/errors.t
 import { shortList } from "../../../proto/base/text.ts";
 import type { FilesChange } from "../../../proto/gen/specs.ts";
 import { FILES_ENTRY } from "../../../proto/model/image/project-files.ts";
-import { CHANGE_LABEL, DIRECTORY_LABEL, SEED_LABEL, changedAtOf } from "../../../proto/model/volume/directory.ts";
+import { SEED_LABEL } from "../../../proto/model/volume/directory.ts";
 import type { FileList } from "../../../proto/model/volume/file-list.ts";
 import type { Step } from "../merge.ts";
 import type { VolumeSeed } from "../request.ts";
-import { type Directory, commitChange, discardLastChange, lastChange, recover } from "./journal.ts";
+import { type Directory, commitChange } from "./journal.ts";
 import { listOfSeed, sentFiles } from "./lists.ts";
 import { type Source, planChange } from "./plan.ts";
 import { atName, statAt } from "./tree.ts";
@@ -40,9 +40,8 @@ export async function applyChange(directory: Directory, sent: Sent, signal: Abor
   const before = (await sentFiles(volume)) ?? onlyRoot(after);
   const source = { files: join(layer, FILES_ENTRY), replaced };
   const plan = await planChange({ data, before, after }, source, signal);
-  const conflicts = plan.conflicts.map((each) => Buffer.from(each.slice(1), "latin1").toString());
-  if (conflicts.length > 0)
-    throw fail(`a service has changed ${shortList(conflicts, FILES_SHOWN_MAX)} too: run "tsswarm up" to choose a side`);
+  if (plan.conflicts.length > 0)
+    throw fail(`a service has changed ${printNames(plan.conflicts)} too: run "tsswarm up" to choose a side`);
   const steps = await availableSteps(plan.steps, source);
   if (isPartial && steps.length < plan.steps.length) throw fail('it has missed earlier ones: run "tsswarm up" again');
   const content = volume.record.labels[SEED_LABEL] ?? "";
@@ -51,45 +50,23 @@ export async function applyChange(directory: Directory, sent: Sent, signal: Abor
   await commitChange(directory, { ...outcome, journal }, signal);
 }
 
-/**
- * Afterwards the volume ignores the change, also if it never got it. A file that a service has changed since stays,
- * unless it was replaced.
- */
-export async function undoChange(directory: Directory, { atMs }: FilesChange, signal: AbortSignal): Promise<void> {
-  const { catalog, data, name } = directory;
-  await recover(directory);
-  const volume = catalog.find(name);
-  const { record } = volume;
-  if (changedAtOf(record) < atMs)
-    await catalog.save({ ...record, labels: { ...record.labels, [CHANGE_LABEL]: String(atMs + 1) } });
-  if (changedAtOf(record) !== atMs) return;
-  const [last, before] = [await lastChange(directory), await sentFiles(volume)];
-  if (last === undefined || before === undefined)
-    throw preconditionError(
-      `volume ${name} has moved since it got the edits of ${record.labels[DIRECTORY_LABEL] ?? ""}, so it keeps them: run "tsswarm up" with the earlier files`,
-    );
-  const after = new Map(last.files);
-  const source = { files: last.saved, replaced: last.replaced };
-  const steps = await availableSteps((await planChange({ data, before, after }, source, signal)).steps, source);
-  const journal = { ...last, atMs: atMs + 1, steps };
-  await commitChange(
-    directory,
-    { journal, source: last.saved, links: true, content: last.content, files: after },
-    signal,
-  );
-  await discardLastChange(directory);
-}
-
 /** With this list, a change adds the files that the volume lacks, and any that differs is a conflict. */
 export function onlyRoot(files: FileList): FileList {
   return new Map(files.entries().filter(([name]) => name === "/"));
 }
 
 /** A list also has the files that a checkout lacks, which then stay as they are. */
-async function availableSteps(steps: readonly Step[], { files: root }: Source): Promise<readonly Step[]> {
+export async function availableSteps(steps: readonly Step[], { files: root }: Source): Promise<readonly Step[]> {
   const available: Step[] = [];
   for (const step of steps)
     if (step.kind !== "replace" || (await atName({ root, name: step.name }, statAt)) !== undefined)
       available.push(step);
   return available;
+}
+
+export function printNames(names: readonly string[]): string {
+  return shortList(
+    names.map((name) => Buffer.from(name.slice(1), "latin1").toString()),
+    FILES_SHOWN_MAX,
+  );
 }

@@ -7,7 +7,7 @@ import { DIRECTORY_LABEL } from "../../../proto/model/volume/directory.ts";
 import { settleBoundFile } from "../bound-file.ts";
 import type { LocalVolumes } from "../local.ts";
 import type { JobHandler } from "../types.ts";
-import { undoChange } from "./change.ts";
+import { undoChange } from "./undo.ts";
 import { type Directory, discardLastChange, lastChange, recover } from "./journal.ts";
 
 const RETRY_MS = 100;

@@ -6,7 +6,6 @@ import type { FilesChange, Mount, ServiceSpec } from "../../../proto/gen/specs.t
 import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import {
-  Action,
   DeploymentState,
   type NormalizedDeployment,
   STACK_LABEL,
@@ -113,7 +112,7 @@ function isBeingChanged(tx: ReadTx, task: NormalizedTask, mount: Mount): boolean
   );
 }
 
-/** Whether the volume has another release's files, and the running deployment has yet to replace the task. */
+/** Whether the volume has another release's files. A service that the deployment leaves alone waits until it has ended. */
 function isHeldByDeployment(tx: ReadTx, task: NormalizedTask, mount: Mount): boolean {
   const deployment = tx.deployments.byStack(mount.volumeLabels[STACK_LABEL] ?? "").find((each) => !hasEnded(each));
   if (deployment === undefined) return false;
@@ -127,12 +126,8 @@ function isHeldByDeployment(tx: ReadTx, task: NormalizedTask, mount: Mount): boo
       (sent) => hasChange(task, sent) || (copies.length > 0 && !jobs.some((job) => isSameChange(job, sent))),
     );
   }
-  const isDeployed = tx.deploymentSteps
-    .byDeployment(deployment.id)
-    .some(({ action, objectId }) => objectId === task.serviceId && action !== Action.KEEP);
-  return (
-    isDeployed &&
-    seen.some((sent) => isBehind(mount, sent) && copies.some(({ changedAtMs }) => changedAtMs >= sent.change.atMs))
+  return seen.some(
+    (sent) => isBehind(mount, sent) && copies.some(({ changedAtMs }) => changedAtMs >= sent.change.atMs),
   );
 }
 

@@ -49,7 +49,13 @@ export async function storeFiles(
   const digest = await turns.run(store, client.signal).catch((error: unknown) => {
     throw isSwarmError(error) ? rewrap(error, `failed to store ${path}: ${errorText(error)}`) : error;
   });
-  const files = { path, stack, content: scanned.content, sizeBytes: scanned.bytes, privateCopy: false };
+  const files = {
+    path,
+    stack,
+    content: scanned.content,
+    sizeBytes: scanned.sentBytes ?? scanned.bytes,
+    privateCopy: false,
+  };
   return { source: path, image: { subpath: FILES_ENTRY, digest, local: undefined, files } };
 }
 

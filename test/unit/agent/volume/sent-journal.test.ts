@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSyn
 import { dirname, join, relative } from "node:path";
 import { test } from "node:test";
 import { LocalVolumes } from "../../../../agent/volume/local.ts";
-import { applyChange, undoChange } from "../../../../agent/volume/sent/change.ts";
+import { applyChange } from "../../../../agent/volume/sent/change.ts";
 import { recover } from "../../../../agent/volume/sent/journal.ts";
 import { listOfSeed } from "../../../../agent/volume/sent/lists.ts";
 import { systemClock as clock } from "../../../../proto/base/clock.ts";
@@ -15,6 +15,7 @@ import { systemRandom as random } from "../../../../proto/base/random.ts";
 import { FilesChange, MountedImage } from "../../../../proto/gen/specs.ts";
 import { DIRECTORY_LABEL, changedAtOf } from "../../../../proto/model/volume/directory.ts";
 import { packJson } from "../../../../proto/rpc/sent-files.ts";
+import { undoChange } from "../../../../agent/volume/sent/undo.ts";
 
 const { signal } = new AbortController();
 const FIRST = { code: "1", "old/a": "", swap: "", "db/table": "1" };

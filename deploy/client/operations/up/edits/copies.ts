@@ -14,6 +14,8 @@ export interface Copies {
   readonly changedAtMs: number;
   /** Empty if its node does not know them, so that every file that differs is a conflict. */
   readonly sent: FileList;
+  /** When the earliest copy that has other content got its last change. Infinity if all are alike. */
+  readonly laggingAtMs: number;
   /** The names among these edits of `sent` that a service has changed in any copy. */
   conflictsWith(edits: Edits): Promise<Conflicts>;
 }
@@ -44,8 +46,11 @@ export async function copiesOf(client: OperationClient, { stack, unchanged = "-"
   if (latest === undefined) throw failure;
   return {
     ...latest,
+    laggingAtMs: Math.min(
+      ...all.flatMap(({ changedAtMs, content }) => (content === latest.content ? [] : changedAtMs)),
+    ),
     async conflictsWith(edits) {
-      if (edits.length === 0) return [];
+      if (edits.length === 0 && all.length === 1) return [];
       const to = withEdits(latest.sent, edits);
       const each = all.map(({ copy, sent: from }) => conflictsIn(client, copy, editsBetween({ from, to })));
       return [...new Set((await Promise.all(each)).flat())];

@@ -6,6 +6,7 @@ import {
   DIRECTORY,
   type Entry,
   type FileList,
+  companionsOf,
   isSameEntry,
   selfAndParents,
 } from "../../../../../proto/model/volume/file-list.ts";
@@ -27,15 +28,24 @@ interface Comparison {
 /** Throws FailedPrecondition if files are absent and Git cannot tell whether it ignores them. */
 export async function localEdits(comparison: Comparison, signal: AbortSignal): Promise<Edits> {
   const { includes, scanned, sent, stubs } = comparison;
-  const edited = scanned.files.entries().flatMap(([name, local]): Edits => {
+  const edited = [...scanned.files].flatMap(([name, local]): Edits => {
     const old = sent.get(name);
     if (stubs.includes(name) || !includes(name)) return [];
     const entry = old === undefined ? local : { ...local, ...accessAfter({ old, local }, scanned.checkout) };
     return isSameEntry(old, entry) ? [] : [[name, entry]];
   });
+  // An old journal must not stay beside a new version of its database, whether or not Git ignores it.
+  const journals = new Set(edited.flatMap(([name]) => companionsOf(name)));
   const absent = [...sent.keys()].filter((name) => !scanned.files.has(name) && includes(name));
   const spared = new Set(
-    [...stubs, ...(await ignoredAmong(absent, comparison, signal))].flatMap((name) => [...selfAndParents(name)]),
+    [
+      ...stubs,
+      ...(await ignoredAmong(
+        absent.filter((name) => !journals.has(name)),
+        comparison,
+        signal,
+      )),
+    ].flatMap((name) => [...selfAndParents(name)]),
   );
   return [...edited, ...absent.flatMap((name): Edits => (spared.has(name) ? [] : [[name, null]]))];
 }

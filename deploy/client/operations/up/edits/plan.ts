@@ -53,8 +53,8 @@ export async function planDirectory(
 }
 
 async function planSeed(directory: Directory, zones: Zones, list: () => Promise<Copies>): Promise<Seed | undefined> {
-  const read = [...zones.values()].filter(({ rule }) => rule !== "absent" && rule !== "keep");
-  if (read.length === 0) return undefined;
+  const read = [...zones.values()].filter(({ rule }) => rule !== "keep");
+  if (read.every(({ rule }) => rule === "absent")) return undefined;
   const scanned = await scanZones(directory, zones, read);
   const replaced = read.filter(({ rule }) => rule === "replace");
   if (replaced.length === 0 && (await isUnchanged(directory, scanned))) return undefined;
@@ -71,7 +71,12 @@ async function planSeed(directory: Directory, zones: Zones, list: () => Promise<
     pending.length > 0
       ? pending.some(({ volumeSeed }) => volumeSeed?.files?.content === scanned.content)
       : merged.length === 0;
-  if (conflicts.length > 0 || (isSent && replaced.length === 0)) return undefined;
+  if (conflicts.length > 0 || (isSent && replaced.length === 0 && !isUneven(directory, copies))) return undefined;
+  if (replaced.length === 0 && pending.some(({ filesChange }) => filesChange?.replaces === true))
+    directory.scope.obstacles.add(
+      directory.source.at,
+      `the last --replace in ${directory.source.path} has yet to take effect, because no task has started since: repeat the flag, or start a service that binds it`,
+    );
   const replacing = editsBetween({ from: copies.sent, to: scanned.files }).filter(
     ([name]) => zoneOf(name, zones).rule === "replace" || (name === "/" && !copies.sent.has(name)),
   );
@@ -84,7 +89,14 @@ async function planSeed(directory: Directory, zones: Zones, list: () => Promise<
     },
   );
   const edits = [...merged, ...replacing, ...(mayFollow ? following : [])];
-  return seedOf(directory, { edits, pending, scanned, sent: copies.sent, zones });
+  return seedOf(directory, {
+    edits,
+    pending,
+    isForAll: isUneven(directory, copies),
+    scanned,
+    sent: copies.sent,
+    zones,
+  });
 }
 
 /** A deploy without edits downloads no list, and works while the node is down. */
@@ -98,7 +110,13 @@ async function isUnchanged(directory: Directory, { content }: ScannedFiles): Pro
   const pending = now === undefined ? deployed : pendingMounts(directory, now.changedAtMs);
   const [latest] = pending.toSorted((a, b) => (b.filesChange?.atMs ?? 0) - (a.filesChange?.atMs ?? 0));
   const isSuperseded = latest?.filesChange !== undefined && latest.volumeSeed?.files?.content !== content;
-  return (now?.content ?? content) === content && !isSuperseded;
+  return (now?.content ?? content) === content && !isSuperseded && (now === undefined || !isUneven(directory, now));
+}
+
+/** Whether a node's copy has missed a change that its next task would not bring, as after `down`. */
+function isUneven({ deployed }: Directory, { changedAtMs, laggingAtMs }: Copies): boolean {
+  const isBrought = deployed.some(({ filesChange: { atMs = 0 } = {} }) => atMs >= changedAtMs && atMs > laggingAtMs);
+  return laggingAtMs !== Infinity && !isBrought;
 }
 
 /** The mounts with the latest change, if no task has started with it yet, as for a service without replicas. */

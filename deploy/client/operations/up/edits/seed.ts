@@ -25,12 +25,14 @@ interface Sending {
   readonly zones: Zones;
   /** The mounts whose change no task has applied, and which this one supersedes. */
   readonly pending: readonly Mount[];
+  /** Some copy lacks more than these edits. */
+  readonly isForAll: boolean;
 }
 
 /** Returns undefined if no enabled service would see the edits. */
 export async function seedOf(directory: Directory, sending: Sending): Promise<Seed | undefined> {
   const { scope, source, volume } = directory;
-  const { edits, pending, scanned, sent, zones } = sending;
+  const { edits, isForAll, pending, scanned, sent, zones } = sending;
   const replaced = [...zones.values()].filter(({ rule }) => rule === "replace").map(({ name }) => name);
   const isReplaced = (name: string): boolean => zoneOf(name, zones).rule === "replace";
   const touched = new Set([...edits.map(([name]) => name), ...replaced].flatMap((name) => [...selfAndParents(name)]));
@@ -39,6 +41,7 @@ export async function seedOf(directory: Directory, sending: Sending): Promise<Se
     .flatMap((mount) => (mount.source === directoryKey(source.path) ? (mount.volume?.subpath ?? "") : []));
   const untouched = [...new Set(subpaths)].filter(
     (volumeSubpath) =>
+      !isForAll &&
       !touched.has(nameOf(volumeSubpath)) &&
       !isReplaced(nameOf(volumeSubpath)) &&
       !pending.some(({ filesChange }) => filesChange !== undefined && seesChange({ volumeSubpath }, filesChange)),

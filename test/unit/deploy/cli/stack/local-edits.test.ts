@@ -5,6 +5,8 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, chownSync, mkdirSync, readlinkSync, rmSync, statSync, symlinkSync, truncateSync } from "node:fs";
 import { test } from "node:test";
 import { BoundProject } from "./support/bound-project.ts";
+import { Readable } from "node:stream";
+import { packJson } from "../../../../../proto/rpc/sent-files.ts";
 
 const [SITE, ROOT] = ["shop_dir.site", "shop_dir._x2e_"];
 const NESTED = { web: [".:/code"], db: ["./data/db:/db"] };
@@ -203,4 +205,47 @@ test("of a large directory, only the edits are uploaded", async (t) => {
   await project.up();
   assert.deepEqual([project.sent("web"), project.filesIn(SITE)["a/b"]], [["a/", "a/b"], "2"]);
   assert.equal(statSync(`${project.disk.dirOf(SITE)}/big`).size, 17 * 2 ** 20);
+});
+
+test("an ignored journal goes with the old version of its database", async (t) => {
+  const files = { ".gitignore": "app.db*\n", "site/app.db": "1", "site/app.db-wal": "1" };
+  const project = new BoundProject(t, { web: ["./site:/site"] }, files);
+  execFileSync("git", ["init"], { cwd: project.dir, stdio: "pipe" });
+  await project.up();
+  project.write({ "site/app.db": "2" });
+  rmSync(`${project.dir}/site/app.db-wal`);
+  await project.up();
+  assert.deepEqual(project.filesIn(SITE), { "app.db": "2" });
+});
+
+test("while the node does not answer, only an edit stops the deploy", async (t) => {
+  const project = new BoundProject(t, NESTED, { "main.py": "1", "data/db/.gitkeep": "" });
+  await project.up();
+  t.mock.method(project.disk, "answer", () => Readable.from([]));
+  assert.match(await project.up(), /up to date/);
+  project.write({ "main.py": "2" });
+  assert.match((await project.tryUp()).err, /nothing was changed:\n.*cannot compare \. .*needs an upgrade.*--keep \./);
+  await project.up("--keep=.");
+});
+
+test("a node's copy that missed a change before down gets it afterwards", async (t) => {
+  const project = new BoundProject(
+    t,
+    { web: { volumes: ["./site:/site"], deploy: { mode: "global" } } },
+    { "site/a": "1" },
+  );
+  await project.up();
+  await project.down();
+  const content = project.disk.contentOf(SITE);
+  const volumes = [{ name: SITE, path: "./site", content, nodeIds: ["n1", "n2"] }];
+  const files = [["/", { mode: 0o755, uid: 0, gid: 0, content: "directory" }]];
+  project.control = {
+    listDirectoryVolumes: () => Promise.resolve({ volumes, files: [], kept: {}, nextChangeMs: 7 }),
+    async *compareDirectory({ nodeId, query }) {
+      const state = nodeId === "n1" ? { content, changedAtMs: 5, files } : { content: "old", changedAtMs: 0, files };
+      yield { data: await packJson(query?.edits.length ? [] : state) };
+    },
+  };
+  await project.up();
+  assert.equal(project.mountsOf("web")[0]?.filesChange?.atMs, 7);
 });

@@ -135,3 +135,49 @@ test("a volume without a list gets it from its seed", async (t) => {
   await project.up("--replace=site/release", "--yes");
   assert.deepEqual(project.filesIn(SITE), { ...FIRST, "2.sql": "", "3.sql": "", release: "3" });
 });
+
+test("a rollback deletes no file that was there before the deploy", async (t) => {
+  const project = await deployed(t);
+  release(project, 2, { web: "crash" });
+  project.write({ "site/upload": "photo" });
+  assert.equal((await project.tryUp()).code, 1);
+  assert.deepEqual(project.filesIn(SITE), FIRST);
+});
+
+test("a rollback that cannot restore one edited file restores none, and says so", async (t) => {
+  const project = new BoundProject(t, { db: volumes }, { "site/control": "1", "site/table": "1" });
+  await project.up();
+  project.edit({ db: { image: "crash:2", volumes } });
+  project.write({ "site/control": "2", "site/table": "2" });
+  project.disk.onStart = ({ spec }) => {
+    if (spec.container.image === "crash:2") project.serviceWrites(SITE, { control: "2+" });
+  };
+  assert.match((await project.tryUp()).err, /failed to roll back .* keeps the edits of \.\/site, because .* control/);
+  assert.deepEqual(project.filesIn(SITE), { control: "2+", table: "2" });
+});
+
+test("a service of a disabled profile does not run while the deploy may yet undo the files", async (t) => {
+  const project = new BoundProject(t, { web: volumes, tool: { volumes, profiles: ["tools"] } }, { "site/a": "1" });
+  await project.up("--profile=tools");
+  const seen = new Set<string | undefined>();
+  project.disk.onStart = ({ serviceName }) => {
+    if (serviceName === "shop_tool") seen.add(project.filesIn(SITE)["a"]);
+  };
+  project.edit({ web: { image: "crash:2", volumes }, tool: { volumes, profiles: ["tools"] } });
+  project.write({ "site/a": "2" });
+  assert.equal((await project.tryUp()).code, 1);
+  assert.deepEqual([...seen], ["1"]);
+});
+
+test("a replacement that no task has applied is not dropped by a later edit", async (t) => {
+  const project = new BoundProject(t, { web: volumes }, { "site/a": "1" });
+  await project.up();
+  project.serviceWrites(SITE, { old: "" });
+  project.edit({ web: { volumes, deploy: { replicas: 0 } } });
+  await project.up("--replace=site", "--yes");
+  project.edit({ web: volumes });
+  project.write({ "site/a": "2" });
+  assert.match((await project.tryUp()).err, /--replace in \.\/site has yet to take effect/);
+  await project.up("--replace=site", "--yes");
+  assert.deepEqual(project.filesIn(SITE), { a: "2" });
+});

@@ -41,6 +41,10 @@ export class ProjectDisk {
     return this.#volumes.dirOf(volume);
   }
 
+  contentOf(volume: string): string {
+    return this.#volumes.get(volume).labels[SEED_LABEL] ?? "";
+  }
+
   store(digest: string, input: Buffer): void {
     mkdirSync(join(this.#dir, digest.slice(-8)), { recursive: true });
     execFileSync("tar", ["xp", "--numeric-owner", "-C", join(this.#dir, digest.slice(-8))], { input });
@@ -65,8 +69,10 @@ export class ProjectDisk {
       const work = job.work?.$case === "settle" && !isFinished(job) ? job.work.value : undefined;
       if (work === undefined || (work.undo && this.#volumes.runsWithChange(job.volume, work.change?.atMs ?? 0)))
         continue;
-      await settleHandler({ clock, volumes: this.#volumes }).run({ job, signal } as never);
-      fake.commit((tx) => tx.volumeJobs.update({ ...job, status: { ...job.status, state: JobState.SUCCEEDED } }));
+      const handler = settleHandler({ clock, volumes: this.#volumes });
+      const error = await handler.run({ job, signal } as never).then(() => "", errorText);
+      const status = { ...job.status, error, state: error === "" ? JobState.SUCCEEDED : JobState.FAILED };
+      fake.commit((tx) => tx.volumeJobs.update({ ...job, status }));
     }
     for (const record of this.#volumes.named())
       for (const copy of fake.view.volumes.byName(record.name)) {
