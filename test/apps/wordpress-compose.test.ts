@@ -8,6 +8,7 @@ import { openTestLab } from "../cluster/support/test-lab.ts";
 import { writeFiles } from "../compose/support/files.ts";
 import { Project } from "../compose/support/project.ts";
 import { importImages } from "./support/site.ts";
+import { MEDIA, type Media, PORT, wordpressClient } from "./support/wordpress-client.ts";
 import { mariadbImage, wordpressImage } from "./support/wordpress-images.ts";
 
 const COMPOSE = `
@@ -44,51 +45,18 @@ const lab = await openTestLab({ name: "wpup", workers: 2 });
 await importImages(lab, { "tsswarm/mariadb:1": mariadbImage(), "tsswarm/wordpress:1": wordpressImage() });
 const blog = new Project(lab, "blog", {
   "docker-compose.yml": COMPOSE,
-  ".env": "PORT=8080\n",
+  ".env": `PORT=${PORT}\n`,
   "config/config-default.php": CONFIG,
   "data/uploads/logo.txt": "from the laptop",
 });
-await blog.useDeployer("port=8080");
+await blog.useDeployer(`port=${PORT}`);
 
-const ORIGIN = `http://${lab.address("m1")}:8080`;
-const MEDIA = "/?rest_route=/wp/v2/media";
+const { asAdmin, install, library, origin, request, upload } = wordpressClient(lab);
 const [first, second] = [randomBytes(2 ** 20).toString("hex"), "second"];
-
-interface Media {
-  readonly id: number;
-  readonly source_url: string;
-}
-
-async function request(path: string, flags: readonly string[] = [], input = ""): Promise<string> {
-  const jar = `${lab.scratch}/cookies`;
-  const curl = ["curl", "-sS", "--fail-with-body", "--noproxy", "*", "-b", jar, "-c", jar];
-  const { code, stderr, stdout } = await lab.on("m1", [...curl, ...flags, ORIGIN + path], { input });
-  assert.equal(code, 0, `${path}: ${stderr}${stdout}`);
-  return stdout;
-}
-
-async function asAdmin(): Promise<readonly string[]> {
-  return ["-H", `X-WP-Nonce: ${await request("/wp-admin/admin-ajax.php?action=rest-nonce")}`];
-}
-
-async function upload(text: string): Promise<string> {
-  const media = await request(MEDIA, [...(await asAdmin()), "-F", "file=@-;filename=notes.txt"], text);
-  return new URL((JSON.parse(media) as Media).source_url).pathname;
-}
-
-/** Downloads the files that the database lists. */
-async function library(): Promise<readonly string[]> {
-  const texts = [];
-  for (const { source_url } of JSON.parse(await request(`${MEDIA}&orderby=id&order=asc`)) as Media[])
-    texts.push(await request(new URL(source_url).pathname));
-  return texts;
-}
 
 test("WordPress is installed, and stores an upload beside the files that the project came with", async () => {
   await blog.run("up");
-  const form = "weblog_title=Blog&user_name=ann&admin_email=ann@example.com&admin_password=pw&admin_password2=pw";
-  assert.match(await request("/wp-admin/install.php?step=2", ["-d", form]), /Success!/);
-  await request("/wp-login.php", ["-d", "log=ann&pwd=pw"]);
+  await install();
   await upload(first);
   assert.deepEqual(await library(), [first]);
   assert.equal(await request("/wp-content/uploads/logo.txt"), "from the laptop");
@@ -98,11 +66,11 @@ test("WordPress is installed, and stores an upload beside the files that the pro
 test("an edit of the configuration updates only WordPress, and a rollback undoes it", async () => {
   const home = async () => (JSON.parse(await request("/?rest_route=/")) as { home: string }).home;
   const db = await blog.taskIds("db");
-  blog.write({ "config/config-default.php": `${CONFIG}define('WP_HOME', '${ORIGIN}/news');\n` });
+  blog.write({ "config/config-default.php": `${CONFIG}define('WP_HOME', '${origin}/news');\n` });
   await blog.run("up");
-  assert.equal(await home(), `${ORIGIN}/news`);
+  assert.equal(await home(), `${origin}/news`);
   await blog.run("service", "rollback", "blog_web");
-  assert.equal(await home(), ORIGIN);
+  assert.equal(await home(), origin);
   blog.write({ "config/config-default.php": CONFIG });
   assert.deepEqual(await blog.taskIds("db"), db);
   assert.deepEqual(await library(), [first]);
