@@ -74,6 +74,8 @@ interface StatusReasons {
   /** A user ended a move, a volume job or a deployment. */
   cancelled: never;
   "stack-removed": never;
+  /** The rollback of a step has waited long for a task that may be migrating its data. */
+  "rollback-held": never;
   /** The object of a deployment's step was removed meanwhile. */
   "object-removed": never;
   /** A volume job's failures that another attempt would only repeat. */

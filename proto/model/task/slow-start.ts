@@ -3,6 +3,7 @@
 
 import { ContainerStatus_Health } from "../../gen/objects.ts";
 import type { NormalizedTask } from "../objects.ts";
+import { listensBeyondLoopback } from "../routes/closed-ports.ts";
 import { STACK_LABEL } from "../service/stack.ts";
 import { UPDATE_CAUSE } from "../service/update-plan.ts";
 import { TaskState, wantsToRun } from "./state.ts";
@@ -17,7 +18,9 @@ export function mayBeMigrating({ desiredState, hasExclusiveData, status }: Norma
   const health = container?.health ?? NONE;
   // A healthy program that listens on other ports has finished starting, so its route is wrong.
   if (health === HEALTHY) return (closedPorts?.listeners.length ?? 0) === 0;
-  return health !== NONE || closedPorts !== undefined || isSlowToStart(status);
+  if (health !== NONE) return true;
+  // Without a health check, a listener on loopback proves nothing, because databases use one while they migrate.
+  return closedPorts === undefined ? isSlowToStart(status) : !listensBeyondLoopback(closedPorts);
 }
 
 /** Why the task is left running, and what the user can do. Viewers see it. */

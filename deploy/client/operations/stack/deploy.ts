@@ -93,7 +93,18 @@ export async function deployStack(
   const ignoresUnavailable = ignore.includes(IGNORE_UNAVAILABLE);
   return followDeployment(
     client,
-    { name, requestId, detach, published, routed, unchecked, ignoresUnavailable, timeoutMs, shown: response.warnings },
+    {
+      name,
+      requestId,
+      detach,
+      published,
+      routed,
+      unchecked,
+      ignoresUnavailable,
+      timeoutMs,
+      leavesHeldRollback: true,
+      shown: response.warnings,
+    },
     onProgress,
   );
 }

@@ -5,7 +5,7 @@ import { shortList } from "../../../../proto/base/text.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { deployedServices } from "./deployed.ts";
 import { follow } from "../../follow.ts";
-import { because } from "../../../../proto/base/reason.ts";
+import { because, isReason } from "../../../../proto/base/reason.ts";
 import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import type { Deployment, DeploymentProgress, DeploymentStep } from "../../../../proto/gen/stacks.ts";
 import { Action, DeploymentState, StepKind, hasEnded } from "../../../../proto/model/service/stack.ts";
@@ -58,6 +58,8 @@ interface Followed extends StackTarget {
   readonly ignoresUnavailable?: boolean;
   /** The deploy's --timeout, or 0. */
   readonly timeoutMs?: number;
+  /** Fails instead of waiting without a limit for a rollback that a slow start holds up. */
+  readonly leavesHeldRollback?: boolean;
 }
 
 /** Waits for the latest deploy or removal. Throws with the reason "deployment-failed". */
@@ -80,6 +82,7 @@ export async function followDeployment(
   const { changed, deployment, steps, warnings } = result;
   if (deployment.state !== DeploymentState.COMPLETE) {
     await reportOutput(client, deployment.failedTaskId, onProgress);
+    if (!hasEnded(deployment)) throw slowStartError(deployment);
     throw deploymentError(client, deployment, { changed, warnings });
   }
   if (deployment.isRemoval && deployment.reason !== "")
@@ -123,18 +126,19 @@ export function deploymentError(
   return new SwarmError("FailedPrecondition", message, { reason: because("deployment-failed", { stack }) });
 }
 
-/** The managers end a deploy at its timeout, unless that would interrupt a task that may be migrating. */
-function timeoutError({ reason, stack }: Deployment, timeoutMs: number): SwarmError {
+/** The managers end a deploy at its timeout or failure, unless that would interrupt a task that may be migrating. */
+function slowStartError({ reason, stack }: Deployment, timeoutMs?: number): SwarmError {
+  const when = timeoutMs === undefined ? "yet" : `after ${printDuration(timeoutMs)}`;
   const title = reason === "" ? "is not deployed" : `has failed (${reason}), and is not rolled back`;
   return preconditionError(
-    `stack ${stack} ${title} after ${printDuration(timeoutMs)}: a task is still starting, and is left running because it may be migrating its data. ` +
+    `stack ${stack} ${title} ${when}: a task is still starting, and is left running because it may be migrating its data. ` +
       `Keep waiting with "tsswarm stack wait ${stack}", or interrupt it and roll back with "tsswarm stack cancel ${stack}".`,
   );
 }
 
 export async function watchSteps(
   client: OperationClient,
-  { name, requestId, detach = false, timeoutMs = 0 }: Followed,
+  { name, requestId, detach = false, leavesHeldRollback = false, timeoutMs = 0 }: Followed,
   onProgress: OnProgress<StackEvent>,
 ): Promise<StackResult> {
   const control = await client.control();
@@ -148,16 +152,19 @@ export async function watchSteps(
         onProgress(detach ? { kind: "step-planned", step } : { kind: "step", step, before: known.get(step.id) });
         known.set(step.id, step);
       }
-      if (deployment === undefined) return undefined;
-      if (detach || hasEnded(deployment)) {
+      const resultOf = (current: Deployment): StackResult => {
         const all = [...known.values()];
-        return { deployment, warnings, steps: all, changed: all.some(({ action }) => action !== Action.KEEP) };
-      }
+        return { deployment: current, warnings, steps: all, changed: all.some(({ action }) => action !== Action.KEEP) };
+      };
+      const isHeld = leavesHeldRollback && known.values().some(({ why }) => isReason(why, "rollback-held"));
+      if (deployment === undefined)
+        return isHeld && last?.state === DeploymentState.ROLLING_BACK ? resultOf(last) : undefined;
+      if (detach || hasEnded(deployment)) return resultOf(deployment);
       if (deployment.state === DeploymentState.ROLLING_BACK && last?.state !== deployment.state)
         onProgress({ kind: "rolling-back", deployment });
       last = deployment;
-      if (timeoutMs > 0 && deployment.hasDefaultTimeout === true) throw timeoutError(deployment, timeoutMs);
-      return undefined;
+      if (timeoutMs > 0 && deployment.hasDefaultTimeout === true) throw slowStartError(deployment, timeoutMs);
+      return isHeld ? resultOf(deployment) : undefined;
     });
   } catch (error) {
     const message = asWarning(

@@ -12,6 +12,7 @@ import {
 } from "../../../../proto/model/service/stack.ts";
 import { isPaused, isRollback } from "../../../../proto/model/service/update-plan.ts";
 import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
+import { mayBeMigrating } from "../../../../proto/model/task/slow-start.ts";
 import { compose, noteOf } from "../../../../proto/model/note.ts";
 import { slotsOf } from "../../../mechanisms/orchestrator/slots.ts";
 import { makesSameTasks } from "../../services/last-working.ts";
@@ -37,15 +38,14 @@ import {
   type StepChange,
 } from "./turn.ts";
 import { mayBegin } from "./start-order.ts";
-import { heldPositions, slowStartText, slowStartsOf } from "./slow-starts.ts";
+import { heldPositions, heldRollbackNote, slowStartsOf } from "./slow-starts.ts";
 import { haveUndone, settleFiles } from "./settle-files.ts";
 
 export function advanceRollback(turn: Turn): void {
   keepProtection(turn);
   const undoing = settleFiles(turn, { undo: true });
   const slow = slowStartsOf(turn.tx, turn.deployment);
-  for (const each of slow)
-    updateStep(turn, each.step, { message: compose(`its rollback waits for ${slowStartText(each, turn.deployment)}`) });
+  for (const each of slow) updateStep(turn, each.step, { message: heldRollbackNote(turn, each) });
   const held = heldPositions(turn.steps(), slow);
   const isHeld = ({ kind, position }: NormalizedStep): boolean => kind === StepKind.SERVICE && held.has(position);
   for (const step of turn.steps()) if (!isHeld(step)) undoAtOnce(turn, step);
@@ -137,11 +137,27 @@ function reclaimData(turn: Turn, step: NormalizedStep): boolean {
 
 function restore(turn: Turn, step: NormalizedStep): void {
   if (!reclaimData(turn, step)) return;
+  // A deadline of 0 means that a user has cancelled the rollback's waiting.
+  if (step.state !== StepState.UNDOING || turn.deployment.deadlineAtMs === 0) takeOverRollback(turn, step);
   if (step.state !== StepState.UNDOING)
     orFail(turn, step, () =>
       updateStep(turn, step, { objectId: rollBackService(turn, step), state: StepState.UNDOING }),
     );
   if (!isSettled(turn, step)) updateStep(turn, step, watch(turn, currentStep(turn, step)));
+}
+
+/**
+ * A service's automatic rollback spares a task that may be migrating. The deployment has decided not to wait for that
+ * task, so the rollback becomes a requested one, which has no reason.
+ */
+function takeOverRollback(turn: Turn, step: NormalizedStep): void {
+  const { tx } = turn;
+  const service = liveService(tx, step.objectId);
+  const status = service?.updateStatus;
+  if (service === undefined || status === undefined || !isRollback(status) || status.reason === "") return;
+  if (!tx.tasks.byService(service.id).some((task) => mayBeMigrating(task) && task.specVersion !== service.specVersion))
+    return;
+  write(turn, () => tx.services.update({ ...service, updateStatus: { ...status, reason: "", whyStopped: undefined } }));
 }
 
 function watch(turn: Turn, step: NormalizedStep): StepChange {

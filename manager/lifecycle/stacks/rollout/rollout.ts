@@ -25,6 +25,7 @@ import type { ReachCheck } from "./reach-check.ts";
 import { hasStopped } from "./remove.ts";
 import { type Failure, type ServiceProgress, countText, serviceProgressOf } from "./service-progress.ts";
 import { type Turn, attempt, currentStep, resume, updateDeployment, updateStep } from "./turn.ts";
+import { mayExcuse } from "./slow-starts.ts";
 import { hasStarted, mayBegin } from "./start-order.ts";
 import { checkUnchanged } from "./unchanged.ts";
 
@@ -57,7 +58,7 @@ export function advanceRollout(turn: Turn, reach: ReachCheck): void {
     if (verdict.kind === "waiting") late ??= named(step, verdict);
     else passed.add(step.position);
   }
-  const failure = failureAmong(created);
+  const failure = failureAmong(turn, created);
   if (failure !== undefined) fail(turn, failure);
   else if (isSteady && steps.every((step) => checkUnchanged(turn, currentStep(turn, step)))) {
     if (reach.passes(turn)) updateDeployment(turn, withDeploymentState(deployment, DeploymentState.REMOVING, now));
@@ -66,10 +67,14 @@ export function advanceRollout(turn: Turn, reach: ReachCheck): void {
 }
 
 /** Swarm stack files often omit dependencies, so a server is allowed to fail and restart while its database starts. */
-function failureAmong(created: Created): Failure | undefined {
+function failureAmong(turn: Turn, created: Created): Failure | undefined {
   for (const [step, { failure, failingSinceMs }] of created) {
     if (failure === undefined) continue;
-    const isExcused = created.entries().some(([other, { upAtMs }]) => other !== step && upAtMs > failingSinceMs);
+    const isExcused = created
+      .entries()
+      .some(
+        ([other, { upAtMs }]) => other !== step && upAtMs > failingSinceMs && mayExcuse(turn, { failing: step, other }),
+      );
     if (!isExcused) return named(step, failure);
   }
   return undefined;

@@ -1,13 +1,16 @@
 // Keeps a deployment from stopping a task that may be migrating its data (proto/model/task/slow-start.ts). Its time limit
-// is postponed and its rollback waits, until the task is ready or exits, or a user cancels the deployment.
+// is postponed and its rollback waits, until the task is ready or exits, or a user cancels the deployment. A
+// task whose dependency keeps failing is not protected, because it is probably waiting for that dependency.
 
-import { isReason } from "../../../../proto/base/reason.ts";
+import { because, isReason } from "../../../../proto/base/reason.ts";
+import { type Note, coded, compose } from "../../../../proto/model/note.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import {
   Action,
   DeploymentState,
   type NormalizedDeployment,
   type NormalizedStep,
+  StepKind,
   StepState,
 } from "../../../../proto/model/service/stack.ts";
 import { isRollback } from "../../../../proto/model/service/update-plan.ts";
@@ -16,7 +19,11 @@ import { mayBeMigrating } from "../../../../proto/model/task/slow-start.ts";
 import { liveService } from "../../../persistence/store/lookups.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { DEPLOY_TIMEOUT_MS, stepsOf } from "../deployments.ts";
+import { serviceProgressOf } from "./service-progress.ts";
 import { type Turn, updateDeployment } from "./turn.ts";
+
+/** How long a rollback waits before the deploy's command gives up on it. Most tasks start sooner. */
+const HELD_ROLLBACK_MS = 60_000;
 
 export interface SlowStart {
   readonly step: NormalizedStep;
@@ -27,7 +34,8 @@ export interface SlowStart {
 export function slowStartsOf(view: ReadTx, { id, state, why }: NormalizedDeployment): readonly SlowStart[] {
   const isUndoable = state === DeploymentState.DEPLOYING || state === DeploymentState.ROLLING_BACK;
   if (!isUndoable || isReason(why, "cancelled")) return [];
-  return stepsOf(view, id).flatMap((step) => {
+  const steps = stepsOf(view, id);
+  return steps.flatMap((step) => {
     const isWritten = step.state === StepState.STARTED || step.state === StepState.DONE;
     const service = isWritten && step.action !== Action.KEEP ? liveService(view, step.objectId) : undefined;
     if (service === undefined) return [];
@@ -35,8 +43,49 @@ export function slowStartsOf(view: ReadTx, { id, state, why }: NormalizedDeploym
     const isRestored = ({ specVersion }: NormalizedTask): boolean =>
       isRollback(service.updateStatus) && specVersion === service.specVersion;
     const task = view.tasks.byService(service.id).find((each) => mayBeMigrating(each) && !isRestored(each));
-    return task === undefined ? [] : [{ step, task }];
+    if (task === undefined) return [];
+    return dependenciesOf(steps, step).some((other) => isBroken(view, other)) ? [] : [{ step, task }];
   });
+}
+
+/** Whether the step's service keeps failing, or the rollback has removed it. */
+function isBroken(view: ReadTx, { action, kind, objectId, state }: NormalizedStep): boolean {
+  if (kind !== StepKind.SERVICE) return false;
+  const service = liveService(view, objectId);
+  if (service === undefined) return action === Action.CREATE && state === StepState.UNDONE;
+  return serviceProgressOf(view, service).failure !== undefined;
+}
+
+/** Includes indirect dependencies. */
+function dependenciesOf(steps: readonly NormalizedStep[], { after }: NormalizedStep): readonly NormalizedStep[] {
+  const positions = new Set(after);
+  for (const position of positions) for (const earlier of steps[position]?.after ?? []) positions.add(earlier);
+  return [...positions].flatMap((position) => steps[position] ?? []);
+}
+
+/**
+ * Whether `other`, which came up late or is still starting, may be why `failing` keeps failing. A slow start has no
+ * time limit, so it never excuses its own dependency, and only a dependency excuses a failure beyond the original limit.
+ */
+export function mayExcuse(
+  turn: Turn,
+  { failing, other }: Readonly<Record<"failing" | "other", NormalizedStep>>,
+): boolean {
+  const { deployment, now, stalls, tx } = turn;
+  const steps = turn.steps();
+  const needs = (step: NormalizedStep, { id }: NormalizedStep): boolean =>
+    dependenciesOf(steps, step).some((each) => each.id === id);
+  if (needs(failing, other)) return true;
+  if (needs(other, failing) && tx.tasks.byService(other.objectId).some(mayBeMigrating)) return false;
+  const limitAtMs = stalls.deadline({ fromMs: deployment.meta.createdAtMs, limitMs: deployment.timeoutMs });
+  return now < limitAtMs || slowStartsOf(tx, deployment).length === 0;
+}
+
+/** The message of a step whose rollback waits. Its code tells the deploy's command to stop waiting. */
+export function heldRollbackNote({ deployment, now }: Turn, slow: SlowStart): Note {
+  const text = `its rollback waits for ${slowStartText(slow, deployment)}`;
+  const isLong = isReason(slow.step.why, "rollback-held") || now >= deployment.meta.updatedAtMs + HELD_ROLLBACK_MS;
+  return isLong ? coded(because("rollback-held"), text) : compose(text);
 }
 
 /** What the deployment is waiting for. Viewers see it. The command comes first, because a table cuts the text short. */
@@ -47,9 +96,7 @@ export function slowStartText({ task }: SlowStart, { stack }: NormalizedDeployme
 
 /** The positions of the slow steps, and of the steps that they depend on, because a migration may be using those. */
 export function heldPositions(steps: readonly NormalizedStep[], slow: readonly SlowStart[]): ReadonlySet<number> {
-  const held = new Set(slow.map(({ step }) => step.position));
-  for (const position of held) for (const earlier of steps[position]?.after ?? []) held.add(earlier);
-  return held;
+  return new Set(slow.flatMap(({ step }) => [step, ...dependenciesOf(steps, step)]).map(({ position }) => position));
 }
 
 /**

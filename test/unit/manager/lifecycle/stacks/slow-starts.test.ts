@@ -59,6 +59,21 @@ class Project extends StackCluster {
     return this.service(`shop_${key}`).spec.task.container.image;
   }
 
+  follow(options: { readonly timeoutMs?: number; readonly leavesHeldRollback?: boolean }): Promise<unknown> {
+    const { signal } = new AbortController();
+    const client = createDaemonClient({
+      control: () => Promise.resolve(this.client),
+      local: () => assert.fail(),
+      http: () => assert.fail(),
+      signal,
+    });
+    return followDeployment(
+      { ...client, signal, clock: systemClock, now: Date.now },
+      { name: "shop", requestId: "", ...options },
+      () => undefined,
+    );
+  }
+
   cancel(): Promise<unknown> {
     return Promise.resolve(this.control.cancelDeployment({ stack: "shop", requestId: "" }, LOCAL));
   }
@@ -110,19 +125,8 @@ test("a timeout that passes is reported, and only a cancellation rolls back", as
   assert.equal(project.deployment.hasDefaultTimeout, undefined);
   project.wait(30);
   assert.deepEqual([project.deployment.hasDefaultTimeout, project.task(task).desiredState], [true, TaskState.RUNNING]);
-  const { signal } = new AbortController();
-  const client = createDaemonClient({
-    control: () => Promise.resolve(project.client),
-    local: () => assert.fail(),
-    http: () => assert.fail(),
-    signal,
-  });
   await assert.rejects(
-    followDeployment(
-      { ...client, signal, clock: systemClock, now: Date.now },
-      { name: "shop", requestId: "", timeoutMs: 100_000 },
-      () => undefined,
-    ),
+    project.follow({ timeoutMs: 100_000 }),
     /stack shop is not deployed after 1m40s: .*migrating.*stack wait shop.*stack cancel shop/,
   );
   await project.cancel();
@@ -147,31 +151,36 @@ for (const end of ["the task is ready", "a user cancels"])
     assert.match(reason, /shop_web/);
   });
 
-test("an update's rollback for one replica waits for another that is still starting", async () => {
-  const project = new Project();
-  const rest = `${DB}, deploy: { mode: global, update_config: { parallelism: 3, failure_action: rollback } }`;
-  await project.begin(`db: { image: "db:1", ${rest} }`);
-  project.finish();
-  await project.begin(`db: { image: "slow:2", ${rest} }`);
-  const [failing = assert.fail(), ...others] = project.untilSlow(3);
-  project.fake.report(failing, TaskState.FAILED, "exit 1", because("exited"));
-  project.wait(30);
-  assert.equal(project.image("db"), "db:1");
-  assert.ok(others.every((task) => mayBeMigrating(project.task(task))));
-  for (const task of others) project.fake.report(project.task(task), TaskState.RUNNING);
-  project.wait(2);
-  assert.equal(project.finish().state, ROLLED_BACK);
-  assert.ok(others.every((task) => !wantsToRun(project.task(task).desiredState)));
-});
+for (const end of ["it is ready", "a user cancels"])
+  test(`an update's rollback for one replica waits for another that is still starting, until ${end}`, async () => {
+    const project = new Project();
+    const rest = `${DB}, deploy: { mode: global, update_config: { parallelism: 3, failure_action: rollback } }`;
+    await project.begin(`db: { image: "db:1", ${rest} }`);
+    project.finish();
+    await project.begin(`db: { image: "slow:2", ${rest} }`);
+    const [failing = assert.fail(), ...others] = project.untilSlow(3);
+    project.fake.report(failing, TaskState.FAILED, "exit 1", because("exited"));
+    project.wait(30);
+    assert.equal(project.image("db"), "db:1");
+    assert.ok(others.every((task) => mayBeMigrating(project.task(task))));
+    if (end === "a user cancels") await project.cancel();
+    else for (const task of others) project.fake.report(project.task(task), TaskState.RUNNING);
+    project.wait(2);
+    assert.equal(project.deployment.state, ROLLED_BACK);
+    assert.ok(others.every((task) => !wantsToRun(project.task(task).desiredState)));
+  });
 
-test("a service command does not give up on closed ports, unless the task is healthy and listens elsewhere", async () => {
+test("a service command does not give up on closed ports, unless the task has started and listens elsewhere", async () => {
   const { project, task } = await upgrading();
   const service = project.service("shop_db");
-  for (const [health, givesUp] of [
-    [Health.NONE, false],
-    [Health.HEALTHY, true],
+  for (const [health, address, givesUp] of [
+    [Health.NONE, "127.0.0.1", false],
+    [Health.NONE, "0.0.0.0", true],
+    [Health.STARTING, "0.0.0.0", false],
+    [Health.HEALTHY, "127.0.0.1", true],
+    [Health.HEALTHY, "0.0.0.0", true],
   ] as const) {
-    const closedPorts = { ports: [80], listeners: [{ address: "0.0.0.0", port: 9000 }] };
+    const closedPorts = { ports: [80], listeners: [{ address, port: 9000 }] };
     const status = { ...task.status, error: "closed", closedPorts, container: ContainerStatus.create({ health }) };
     const tasks = [{ ...task, status, routeTargets: RouteTargets.create() }];
     const ports = new PortWait();
@@ -179,4 +188,36 @@ test("a service command does not give up on closed ports, unless the task is hea
     assert.equal(ports.check(service, tasks, 3_600_000) !== undefined, givesUp);
     assert.equal(stallLimitMs(service, tasks) < Infinity, givesUp);
   }
+});
+
+for (const image of ["crash:1", "sick:1"])
+  test(`a task whose dependency keeps failing (${image}) holds neither the deploy nor its rollback`, async () => {
+    const project = new Project();
+    await project.begin(`db: { image: "${image}" }, web: { image: "slow:1", ${DB}, depends_on: [db] }`);
+    project.untilSlow();
+    project.wait(9);
+    assert.deepEqual([project.deployment.state, project.fake.view.services.all()], [ROLLED_BACK, []]);
+    assert.match(project.deployment.reason, /^service shop_db: task/);
+  });
+
+test("a service that keeps failing ends the deploy at its limit, and the command reports the held rollback", async () => {
+  const project = new Project();
+  await project.begin(`db: { image: "crash:1" }, web: { image: "slow:1", ${DB} }`);
+  const [task = assert.fail()] = project.untilSlow();
+  project.wait(9);
+  assert.equal(project.deployment.state, DEPLOYING);
+  project.wait(4);
+  assert.deepEqual([project.deployment.state, project.task(task).desiredState], [ROLLING_BACK, TaskState.RUNNING]);
+  await assert.rejects(
+    project.follow({ leavesHeldRollback: true }),
+    /has failed \(service shop_db: .*migrating.*stack wait shop.*stack cancel shop/s,
+  );
+});
+
+test("a service may keep failing for as long as its dependency is starting", async () => {
+  const project = new Project();
+  await project.begin(`db: { image: "slow:1", ${DB} }, web: { image: "crash:1", depends_on: [db] }`);
+  project.untilSlow();
+  project.wait(30);
+  assert.equal(project.deployment.state, DEPLOYING);
 });
