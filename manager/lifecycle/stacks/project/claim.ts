@@ -52,6 +52,8 @@ export function claimStack(tx: WriteTx, request: ProjectRequest): void {
   // Removing a stack by its name does not make the remaining volumes this project's.
   if (other === undefined || (isRemoval && project?.isNameExplicit === true)) return;
   const stored = projectOf(tx, stack);
+  // A CI job without a checkout must not lock the repository's clones out.
+  if (stored?.git !== undefined && other.git === undefined) return;
   const gainsRemote = stored?.git === undefined && other.git !== undefined;
   if (stored !== undefined && isSameProject({ stored, other }) && !gainsRemote) return;
   // The volumes that a failed first deploy leaves behind are still its project's.

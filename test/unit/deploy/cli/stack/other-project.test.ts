@@ -212,3 +212,12 @@ test("a removed stack without a project is compared while its removal is known, 
   await first.up();
   await succeeds(first, "up");
 });
+
+test("-p without a Git checkout leaves the stack to the repository", async (t) => {
+  const { first, second } = open(t);
+  setRemote(first, "git@git.example.com:acme/shop");
+  await succeeds(first, "up");
+  await second.up();
+  await succeeds(first, "up");
+  await fails(second, ["up"]);
+});
