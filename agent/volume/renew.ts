@@ -1,5 +1,5 @@
 // Renews a kept anonymous volume for `up --renew-anon-volumes`. The volume changes places with an empty one, and its
-// old data waits inside the new directory (staging.ts), so that a rollback can exchange them again.
+// old data waits inside the new directory (staging.ts), so that the deploy's rollback can exchange them again.
 // Invariant: a volume has at most one earlier copy, and an exchange deletes nothing.
 
 import { lstat } from "node:fs/promises";

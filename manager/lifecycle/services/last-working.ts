@@ -10,6 +10,7 @@ import { isJob, replicasOf } from "../../../proto/model/service/mode.ts";
 import { TaskState, isFailed, wantsToRun } from "../../../proto/model/task/state.ts";
 import { currentPlan, isCompleted, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
+import { withLastingRenewal } from "../../mechanisms/volumes/renewal.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 
 /** Returns the current spec if its tasks have run or it is the only one, otherwise the last spec that ran. */
@@ -23,7 +24,8 @@ export function lastWorkingSpec(tx: ReadTx, service: NormalizedService, now: Uni
 /** The spec that a failed deploy returns to. A stopped service stays stopped, although its spec may never have run. */
 export function specAfterFailedDeploy(tx: ReadTx, service: NormalizedService, now: UnixMs): NormalizedServiceSpec {
   const isStopped = replicasOf(service.spec) === 0 && service.spec.autoscale === undefined;
-  return isStopped ? service.spec : lastWorkingSpec(tx, service, now);
+  if (isStopped) return service.spec;
+  return withLastingRenewal(tx, { earlier: lastWorkingSpec(tx, service, now), current: service.spec });
 }
 
 /** Whether the current spec can return after a failed deploy without harm: it is paused, or has not failed so far. */

@@ -4,6 +4,7 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { protectedRollback } from "../../mechanisms/routing/protection/rollback.ts";
+import { withLastingRenewal } from "../../mechanisms/volumes/renewal.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 import { type RollbackDeps, checkRollbackImage } from "./image.ts";
 import { checkConflicts } from "./networks.ts";
@@ -25,7 +26,8 @@ interface Rollback {
  * is gone, another service has taken a port or name, or a task would start without its data or beside another writer.
  */
 export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }: Rollback): NormalizedServiceSpec {
-  const spec = resolveReferences(tx, protectedRollback(tx, { earlier: to, current: service.spec }), service.spec);
+  const earlier = withLastingRenewal(tx, { earlier: to, current: service.spec });
+  const spec = resolveReferences(tx, protectedRollback(tx, { earlier, current: service.spec }), service.spec);
   checkConflicts(tx, service.id, spec);
   checkScalable(spec);
   checkSidecars(tx, spec, service.spec);

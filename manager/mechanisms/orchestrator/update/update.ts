@@ -28,6 +28,7 @@ import { copyId } from "../../volumes/copies.ts";
 import { withOwnCopies } from "../../volumes/kept-copies.ts";
 import { growthDeadlineOf, growthsOf } from "../../volumes/replicas/growth.ts";
 import { WakeTimes } from "../../passes/wake-times.ts";
+import { withLastingRenewal } from "../../volumes/renewal.ts";
 import { isHeldByVolume } from "../../volumes/obstacle.ts";
 import { type CanaryObserver, LOOK_INTERVAL_MS } from "../canary/observer.ts";
 import { replaceableSlots, spareSlots } from "../canary/slots.ts";
@@ -230,7 +231,9 @@ export class UpdatePass implements Pass {
   }
 
   #rollBack(tx: WriteTx, earlier: NormalizedService, run: Run): boolean {
-    const service = withKeptProtection(tx, earlier);
+    const current = tx.services.get(earlier.id)?.spec ?? earlier.spec;
+    const spec = withLastingRenewal(tx, { current, earlier: earlier.spec });
+    const service = withKeptProtection(tx, { ...earlier, spec });
     const info = { id: this.#newId(), author: "tsswarm", action: "automatic rollback" };
     // The new revision, and the oldest one, which is removed.
     const revisions = [

@@ -1,4 +1,4 @@
-// `up --renew-anon-volumes` asks first, applies to one deploy, and is undone by a rollback.
+// `up --renew-anon-volumes` asks first, applies to one deploy, and is undone only by that deploy's rollback.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -34,7 +34,7 @@ test("it asks, replaces only the tasks with anonymous volumes, and a later up ch
   assert.deepEqual([later.renewsVolumes, later.spec.volumeRenewal], [undefined, spec.volumeRenewal]);
 });
 
-test("a failed deploy and a service rollback return to the earlier renewal", async (t) => {
+test("a failed deploy returns to the earlier renewal, and a later service rollback does not", async (t) => {
   const project = new BoundProject(t, SERVICES);
   await project.up();
   project.edit({ ...SERVICES, plain: { image: "sick:2", depends_on: ["web"] } });
@@ -42,9 +42,10 @@ test("a failed deploy and a service rollback return to the earlier renewal", asy
   assert.equal(taskOf(project, "web").spec.volumeRenewal, undefined);
   project.edit(SERVICES);
   await project.up("-V", "-y");
+  const { id } = project.cluster.deployment;
   const { code, err } = await project.run(["service", "rollback", "-d", "shop_web"]);
   assert.equal(code, 0, err);
-  assert.equal(project.cluster.service("shop_web").spec.task.volumeRenewal, undefined);
+  assert.equal(project.cluster.service("shop_web").spec.task.volumeRenewal, id);
 });
 
 test("after down, it asks for the volumes that were left", async (t) => {
@@ -54,4 +55,32 @@ test("after down, it asks for the volumes that were left", async (t) => {
   const { code, err, out } = await project.tryUp("-V");
   assert.notEqual(code, 0);
   assert.match(err + out, /node_modules is deleted .* even if the deploy fails/);
+});
+
+test("after a deploy that was not rolled back, later failures keep its renewal", async (t) => {
+  for (const later of ["update", "deploy"]) {
+    const project = new BoundProject(t, SERVICES);
+    const { cluster } = project;
+    const web = { volumes: SERVICES.web, deploy: { update_config: { failure_action: "pause" } } };
+    await project.up();
+    project.edit({ web: { ...web, image: "sick:2" } });
+    assert.equal((await project.tryUp("-V", "-y", "--no-rollback")).code, 1);
+    const { id } = cluster.deployment;
+    assert.equal(cluster.service("shop_web").spec.task.volumeRenewal, id);
+    project.edit({ web: { ...web, image: "sick:3" } });
+    if (later === "deploy") await project.tryUp();
+    else {
+      await project.run(["service", "update", "-d", "--force", "--update-failure-action=rollback", "shop_web"]);
+      cluster.until(() => cluster.service("shop_web").spec.task.container.image.startsWith("web:1"));
+    }
+    assert.equal(cluster.service("shop_web").spec.task.volumeRenewal, id, later);
+  }
+});
+
+test("it is rejected for a service that gets no task", async (t) => {
+  const project = new BoundProject(t, { web: { volumes: SERVICES.web, deploy: { replicas: 0 } } });
+  await project.up();
+  const { code, err } = await project.tryUp("-V", "-y");
+  assert.equal(code, 1);
+  assert.match(err, /shop_web.* starts no task/);
 });

@@ -1,0 +1,18 @@
+// A spec with an earlier renewal brings back the data from before `up --renew-anon-volumes` (agent/volume/renew.ts).
+// Once that deployment can no longer be rolled back, the renewed data is the live data, so every rollback keeps it.
+
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { DeploymentState } from "../../../proto/model/service/stack.ts";
+import type { ReadTx } from "../../persistence/store/tx.ts";
+
+/** Returns the spec that a rollback from `current` to `earlier` stores. */
+export function withLastingRenewal(
+  view: ReadTx,
+  { current, earlier }: Readonly<Record<"current" | "earlier", NormalizedServiceSpec>>,
+): NormalizedServiceSpec {
+  const { volumeRenewal } = current.task;
+  if (volumeRenewal === earlier.task.volumeRenewal) return earlier;
+  const state = view.deployments.get(volumeRenewal ?? "")?.state;
+  const isUndoable = state === DeploymentState.DEPLOYING || state === DeploymentState.ROLLING_BACK;
+  return isUndoable ? earlier : { ...earlier, task: { ...earlier.task, volumeRenewal } };
+}
