@@ -74,7 +74,12 @@ export const FEATURES: readonly Feature[] = [
   BIND_SHARING,
   VOLUME_CONVERSION,
   LIMITED_VIEWERS,
-  { level: 5, what: "keeping services on one node", fields: ["TaskSpec.placement.beside?"], otherwise: "refuse" },
+  {
+    level: 5,
+    what: "keeping services on one node, which --ignore same_node turns off,",
+    fields: ["TaskSpec.placement.beside?"],
+    otherwise: "refuse",
+  },
   { level: 5, what: "container_name", fields: ["TaskSpec.discovery.containerName?"], otherwise: "leave out at first" },
   STACK_PROJECTS,
   // If an older manager drops it, scaling up again only needs the mount option per-node.

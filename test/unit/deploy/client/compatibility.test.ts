@@ -63,7 +63,9 @@ const REQUESTS: Record<string, Call[]> = {
   "a volume for a project's writable file": mount({ volumeLabels: { "tsswarm-file": "./a" } }),
   "ports that bypass the firewall": service({ endpoint: { bypassFirewall: true } }),
   "applying the nodes' firewalls to published ports": service({ endpoint: { ports: [{ behindFirewall: true }] } }),
-  "keeping services on one node": service({ task: { placement: { beside: "shop_proxy" } } }),
+  "keeping services on one node, which --ignore same_node turns off,": service({
+    task: { placement: { beside: "shop_proxy" } },
+  }),
   container_name: service({ task: { discovery: { containerName: "db" } } }),
   "private secret files": container({ secrets: [{ access: {} }] }),
   "a process limit of -1": service({ task: { limits: { pids: -1 } } }),
