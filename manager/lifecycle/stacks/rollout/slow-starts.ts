@@ -65,7 +65,7 @@ function dependenciesOf(steps: readonly NormalizedStep[], { after }: NormalizedS
 
 /**
  * Whether `other`, which came up late or is still starting, may be why `failing` keeps failing. A slow start has no
- * time limit, so it never excuses its own dependency, and only a dependency excuses a failure beyond the original limit.
+ * time limit, so it never excuses its own dependency, and only a dependency excuses a failure past the old deadline.
  */
 export function mayExcuse(
   turn: Turn,

@@ -68,6 +68,8 @@ const REQUESTS: Record<string, Call[]> = {
   }),
   container_name: service({ task: { discovery: { containerName: "db" } } }),
   "private secret files": container({ secrets: [{ access: {} }] }),
+  "sending a project's edits": mount({ filesChange: {} }),
+  "remembering up --keep": mount({ keptPaths: {} }),
   "a process limit of -1": service({ task: { limits: { pids: -1 } } }),
   "an inherited process limit": service({ task: { limits: { inheritsPids: true } } }),
   "converting a plain volume": mount({ volumeStaysPlain: true }),
