@@ -17,6 +17,7 @@ export interface RunOptions {
   readonly timeoutMs?: number;
   /** Sends SIGTERM when it aborts. The call still waits for the program, which may need to clean up. */
   readonly signal?: AbortSignal;
+  readonly onSpawn?: (child: ChildProcess) => void;
 }
 
 /** Unlike the `signal` option of `spawn`, emits no error, so that the caller goes on waiting for the exit. */
@@ -36,6 +37,7 @@ export function runProgram(words: readonly string[], options: RunOptions = {}): 
       killSignal: "SIGKILL",
     });
     if (options.signal !== undefined) terminateOnAbort(child, options.signal);
+    options.onSpawn?.(child);
     let stdout = "";
     let stderr = "";
     child.stdout.setEncoding("utf8").on("data", (text: string) => (stdout += text));

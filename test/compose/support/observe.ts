@@ -17,14 +17,30 @@ const PROBE = readFileSync(join(import.meta.dirname, "probe.sh"), "utf8");
 /** Lines of output, by service. */
 type Observed = Record<string, readonly string[]>;
 
-export async function underCompose(sample: Sample, dockerd: Dockerd, scratch: string): Promise<Observed> {
+interface ComposeOptions {
+  readonly cwd: string;
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+/** Runs a Compose command that must succeed. */
+export async function runCompose(dockerd: Dockerd, words: readonly string[], options: ComposeOptions): Promise<void> {
   assert.ok(existsSync(COMPOSE), 'Compose is missing: install micromamba, and run "node deploy/setup.mjs compose"');
+  // The classic builder needs no buildx.
+  const env = { ...options.env, DOCKER_HOST: `unix://${dockerd.socket}`, DOCKER_BUILDKIT: "0" };
+  linesOf(await runProgram(["env", "-C", options.cwd, COMPOSE, ...words], { env }));
+}
+
+/** The command that runs a script in a container, and then describes the container. */
+export function probe(script: string): readonly string[] {
+  return ["sh", "-ec", `${PROBE}\n${script}\ndescribe`];
+}
+
+export async function underCompose(sample: Sample, dockerd: Dockerd, scratch: string): Promise<Observed> {
   const { cwd = ".", files, flags = [], name, directory = name } = sample;
   const dir = join(scratch, "docker-host", directory);
   writeFiles(dir, files);
-  // The classic builder needs no buildx.
-  const env = { ...sample.env, HOST_ADDRESS: ADDRESS, DOCKER_HOST: `unix://${dockerd.socket}`, DOCKER_BUILDKIT: "0" };
-  linesOf(await runProgram(["env", "-C", join(dir, cwd), COMPOSE, ...flags, "up", "--detach"], { env }));
+  const env = { ...sample.env, HOST_ADDRESS: ADDRESS };
+  await runCompose(dockerd, [...flags, "up", "--detach"], { cwd: join(dir, cwd), env });
   const format = '--format={{.Label "com.docker.compose.service"}} {{.ID}}';
   const rows = linesOf(await dockerd.docker(["ps", `--filter=label=com.docker.compose.project=${name}`, format]));
   const ids = Object.fromEntries(rows.map((row) => row.split(" ") as [string, string]));
@@ -61,11 +77,11 @@ async function observe(
   assert.deepEqual(running.toSorted(), Object.keys(checks).sort());
   const observed: Observed = {};
   for (const [service, script] of Object.entries(checks))
-    observed[service] = linesOf(await exec(service, ["sh", "-ec", `${PROBE}\n${script}\ndescribe`]));
+    observed[service] = linesOf(await exec(service, probe(script)));
   return observed;
 }
 
-function linesOf({ code, stderr, stdout }: Ran): readonly string[] {
+export function linesOf({ code, stderr, stdout }: Ran): readonly string[] {
   assert.equal(code, 0, stdout + stderr);
   return stdout.trimEnd().split("\n");
 }
