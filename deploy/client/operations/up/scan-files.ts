@@ -1,7 +1,8 @@
 // Hashes a project's file or directory, and packs exactly what it hashed.
 
 import { type Hash, createHash } from "node:crypto";
-import { lstat, stat } from "node:fs/promises";
+import { lstatSync } from "node:fs";
+import { stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { sum } from "../../../../proto/base/arrays.ts";
 import { SwarmError, errorText, hasErrno, invalid, notFound } from "../../../../proto/base/errors.ts";
@@ -82,7 +83,7 @@ export async function scanFiles(path: string, options: ScanOptions = {}): Promis
           left -= piece.length;
           yield piece;
         }
-        if (member.size > 0) await checkUnchanged(member);
+        if (member.size > 0) checkUnchanged(member);
         if (isFirst) record(member, data);
       }
     } catch (error) {
@@ -146,8 +147,8 @@ function identityOf({ gid, linkPath, mode, path, size, type, uid }: HostMember, 
   return JSON.stringify([path, type, size, linkPath, uid === checkout.uid ? null : uid, access]);
 }
 
-async function checkUnchanged(member: HostMember): Promise<void> {
-  const { mtimeMs, size } = await lstat(Buffer.from(member.hostPath, "latin1"));
+function checkUnchanged(member: HostMember): void {
+  const { mtimeMs, size } = lstatSync(Buffer.from(member.hostPath, "latin1"));
   if (mtimeMs !== member.mtimeMs || size !== member.size)
     throw invalid(`${hostPathOf(member)} changed while it was being read: ${CHANGED}`);
 }

@@ -75,7 +75,8 @@ function accessAfter(
 ): Access {
   const isDirectory = local.content === DIRECTORY;
   if (old.content[0] !== local.content[0]) return { mode: local.mode, uid: local.uid, gid: local.gid };
-  const isAsCloned = [0o644, 0o755].includes(local.gid === checkout.gid ? local.mode & ~0o020 : local.mode);
+  const umask = local.gid === checkout.gid ? 0o020 : 0;
+  const isAsCloned = [0o644, 0o755, old.mode & ~umask].includes(local.mode & ~umask);
   const differs = (local.mode & ~old.mode & 0o555) !== 0 || (!isDirectory && ((local.mode ^ old.mode) & 0o100) !== 0);
   return {
     mode: isAsCloned && !differs ? old.mode : local.mode,
