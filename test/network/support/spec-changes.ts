@@ -373,6 +373,10 @@ function composeChanges({ filesDigest: digest }: LabFacts): readonly Change[] {
     // The volume exists, so its seed is no longer read.
     ...each(`${data}.volumeSeed.`, { digest: `sha256:${"1".repeat(64)}`, "local.node": "m1", "local.createdAtMs": 1 }),
     ...each(`${data}.volumeSeed.files.`, { ...files, privateCopy: true, stack: "other" }),
+    { path: `${data}.keptPaths.subpaths`, value: ["db"] },
+    { path: `${data}.filesChange.atMs`, value: 1, with: { [`${data}.volumeSeed`]: image } },
+    { path: `${data}.filesChange.untouched`, value: ["other"] },
+    { path: `${data}.filesChange.replaces`, value: true },
     { path: `${data}.volumeSingleCopy`, value: false, with: { [`${data}.volumeSeed`]: image } },
     { path: `${data}.volumePerNode`, value: true },
     { path: `${data}.sharedStorage`, value: true },

@@ -37,7 +37,10 @@ function markedComponents({ cluster: { clock } }: MarkedCluster): object {
   const containers = [
     { id: "c1", name: "shop_web.1.t1", owner: "task" },
     { id: "c2", name: "LEAK_standalone", owner: "person" },
-  ].map((view) => ({ id: view.id, view: () => ({ ...view, state: { status: "running" } }) }));
+  ].map((view) => ({
+    id: view.id,
+    view: () => ({ ...view, config: { container: { labels: {} } }, state: { status: "running" } }),
+  }));
   const networks = ["bridge", "LEAK_local_network"].map((name, at) => ({
     id: `local${at}`,
     createdAtMs: 0,

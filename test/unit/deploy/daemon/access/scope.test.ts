@@ -174,7 +174,7 @@ const AIMED: Readonly<Record<string, (names: Names) => object>> = {
   restoreVolume: volume,
   restoreVolumes: ofStack,
   listDirectoryVolumes: ({ stack }) => ({ ref: stack }),
-  compareDirectory: (names) => ({ stack: names.stack, query: volume(names) }),
+  compareDirectory: (names) => ({ stack: names.stack, query: { ...volume(names), edits: new Uint8Array() } }),
   replaceVolume: (names) => ({ ...volume(names), ...ofStack(names) }),
   cancelVolumeRestore: record,
   startRestoreTest: volume,

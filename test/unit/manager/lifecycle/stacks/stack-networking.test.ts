@@ -27,7 +27,7 @@ function file(services: Readonly<Record<string, object>>, { isUp = true, network
   const all = Object.entries(services).map(
     ([key, each]) => [key, { image: "web:1", restart: "always", ...each }] as const,
   );
-  return shop(JSON.stringify({ name: "shop", services: Object.fromEntries(all), networks }), { isUp }).spec;
+  return shop(JSON.stringify({ services: Object.fromEntries(all), networks }), { isUp }).spec;
 }
 
 async function deploy(cluster: StackCluster, stack: StackSpec): Promise<void> {

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, readdirSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
 import type { TestContext } from "node:test";
 import { type ImageVolumes, type Mount } from "../../../../../../proto/gen/specs.ts";
@@ -32,9 +33,11 @@ export class BoundProject {
   imageVolumes: ImageVolumes | undefined = { paths: [] };
 
   constructor(t: TestContext, services: Services, files: Readonly<Record<string, string>> = {}) {
-    const home = realpathSync(mkdtempSync("/dev/shm/binds-"));
-    t.after(() => rmSync(home, { recursive: true, force: true, maxRetries: 5 }));
-    this.disk = new ProjectDisk(join(home, "node"));
+    const home = realpathSync(mkdtempSync(join(tmpdir(), "binds-")));
+    // The node syncs its whole file system, which is instant in memory.
+    const node = mkdtempSync("/dev/shm/binds-");
+    for (const dir of [home, node]) t.after(() => rmSync(dir, { recursive: true, force: true, maxRetries: 5 }));
+    this.disk = new ProjectDisk(node);
     this.dir = join(home, "shop");
     this.edit(services);
     this.write(files);

@@ -17,6 +17,7 @@ import { BackupCluster } from "../../../../../support/clusters/backup-cluster.ts
 import { LOCAL } from "../../../../../support/clusters/network-control.ts";
 import { local, specOf } from "../../../../../support/clusters/volume-cluster.ts";
 import { reportData } from "./support/series.ts";
+import { DirectoryQuery } from "../../../../../../proto/gen/volumes.ts";
 
 const volume = "shop_dir.data";
 const directory = { path: "./data", content: "a".repeat(64) };
@@ -51,8 +52,13 @@ test("a volume whose node is down is listed for its own deployer, and is not rep
   const cluster = await open(t);
   cluster.lose("a");
   const list = (stack: string): unknown => deployerOf(cluster, stack).listDirectoryVolumes({ ref: "shop" }, LOCAL);
-  assert.deepEqual(await list("shop"), { volumes: [{ name: volume, ...directory }], files: [] });
-  assert.deepEqual(await list("blog"), { volumes: [], files: [] });
+  const rest = { files: [], kept: {}, nextChangeMs: cluster.deps.clock.now() };
+  assert.deepEqual(await list("shop"), { volumes: [{ name: volume, ...directory, nodeIds: ["a"] }], ...rest });
+  assert.deepEqual(await list("blog"), { volumes: [], ...rest });
+  const request = { stack: "shop", nodeId: "a", query: DirectoryQuery.create({ volume }) };
+  const compare = (stack: string) => Array.fromAsync(deployerOf(cluster, stack).compareDirectory(request, LOCAL));
+  await assert.rejects(compare("shop"), { code: "Unavailable" });
+  await assert.rejects(compare("blog"), { code: "NotFound" });
   await assert.rejects(createControl(cluster.deps).replaceVolume({ volume, seed: seedOf("b") }, LOCAL), /not ready/);
 });
 
