@@ -89,7 +89,9 @@ test("only under up, names resolve to the addresses that connections come from",
     const resolved = (name: string): ReadonlySet<string> => new Set(lookUp(cluster, agent, name).addresses);
     for (const key of ["one", "two", "dns"]) assert.equal(resolved(key).isSupersetOf(sourcesOf(key)), isUp, key);
     assert.deepEqual(resolved("box"), sourcesOf("one"));
-    assert.deepEqual(sourcesOf("dns"), new Set(["10.213.7.53"]));
+    // Only Compose has fixed addresses.
+    assert.equal(sourcesOf("dns").has("10.213.7.53"), isUp);
+    assert.equal(sourcesOf("dns").size, 1);
     assert.deepEqual(groups.map(({ isSingle }) => isSingle).sort(), isUp ? [false, true, true] : []);
     const one = taskOf(cluster, "one");
     assert.deepEqual(lookUp(cluster, one, "box").addresses, addressesOf(one));
