@@ -94,11 +94,12 @@ export function loadVariables(request: LoadRequest): {
 }
 
 /** The name that Compose gives the project. The rest of the files need not be valid. */
-export function loadName(request: LoadRequest): string {
+export function loadName(request: LoadRequest): { readonly name: string; readonly isDeclared: boolean } {
   const how = begin(request, new Sources(request.files, request.cwd), "compose");
   const given = request.name ?? how.reading.env["COMPOSE_PROJECT_NAME"] ?? "";
   const name = given || projectName(filesOf(request), how).replace(/^[_-]+/, "");
-  if (/^[a-z\d][a-z\d_-]*$/.test(name)) return name;
+  if (/^[a-z\d][a-z\d_-]*$/.test(name))
+    return { name, isDeclared: given !== "" || nameKey(filesOf(request), how) !== "" };
   const rule = "lowercase letters, digits, hyphens and underscores, starting with a letter or digit";
   throw errorAt(undefined, `invalid project name "${name}": pass -p with ${rule}`);
 }
@@ -154,10 +155,12 @@ function budget(max: number): ReadContext["spend"] {
   };
 }
 
-function projectName(files: readonly Source[], { sources, reading }: CombineContext): string {
+function nameKey(files: readonly Source[], { sources, reading }: CombineContext): string {
   const roots = files.flatMap((file) => sources.roots(file, reading));
   const written = roots.flatMap((root) => member(root, "name") ?? []).at(-1);
-  return ((written === undefined ? "" : text(written)) || basename(reading.directory))
-    .toLowerCase()
-    .replace(/[^\w-]/g, "");
+  return written === undefined ? "" : text(written);
+}
+
+function projectName(files: readonly Source[], how: CombineContext): string {
+  return (nameKey(files, how) || basename(how.reading.directory)).toLowerCase().replace(/[^\w-]/g, "");
 }

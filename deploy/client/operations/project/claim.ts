@@ -23,9 +23,9 @@ export async function claimOf(
   source: Source,
 ): Promise<ProjectClaim | undefined> {
   if (source.localProject === undefined) return undefined;
-  const { directory, env, isNameExplicit } = source.localProject;
+  const { directory, env, isNameDeclared, isNameExplicit } = source.localProject;
   const identity = await identityOf(directory, { env, signal });
-  return { identity, isNameExplicit, services: isNameExplicit ? [] : outlinesOf(source) };
+  return { identity, isNameExplicit, isNameDeclared, services: isNameExplicit ? [] : outlinesOf(source) };
 }
 
 /** Adds the project to a deploy's options. It asks the managers first, so that nothing is built for another's stack. */

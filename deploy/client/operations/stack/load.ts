@@ -30,6 +30,8 @@ export interface LocalProject {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** The caller chose the stack's name, so the stack may be another project's. */
   readonly isNameExplicit: boolean;
+  /** The name is not just the directory's. */
+  readonly isNameDeclared: boolean;
 }
 
 /** Needs one of `files`, `text` and `texts`. */

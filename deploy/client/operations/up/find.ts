@@ -19,7 +19,7 @@ const OVERRIDE_NAMES = ["compose", "docker-compose"].flatMap((stem) => [
 ]);
 
 export interface ProjectRequest extends Omit<StackSource, "localProject" | "text" | "up"> {
-  /** Unlike a name from the files or the environment, it also selects the stack of another project. */
+  /** It also selects the stack of another project, whatever services that has. */
   readonly name?: string | undefined;
 }
 
@@ -52,14 +52,13 @@ export function findProject(request: ProjectRequest, onProgress: OnProgress): St
     for (const path of files) projectOf([start]).check(resolve(path));
   const [main = start] = files;
   const variables = dirname(resolve(main)) === dirname(resolve(start)) ? first : withEnvBeside(main, first);
-  const name = loadName({ ...loading(files, variables), name: request.name });
+  const { isDeclared: isNameDeclared, name } = loadName({ ...loading(files, variables), name: request.name });
   // Standard input and pipes are in no project's directory.
   const directory = disk.isRegular?.(main) === true ? dirname(resolve(main)) : resolve();
-  // A name key or a .env is copied along with a project, and an exported variable follows the user to other directories.
   const isNameExplicit = (request.name ?? "") !== "";
   return {
     ...request,
-    localProject: { directory, env: shell, isNameExplicit },
+    localProject: { directory, env: shell, isNameExplicit, isNameDeclared },
     name,
     files,
     disk,

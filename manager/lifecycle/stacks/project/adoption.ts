@@ -1,4 +1,4 @@
-// Compares a project with a stack that has no recorded project, to tell whether the stack was deployed from it.
+// Compares a project with a stack, to tell whether the stack was deployed from it.
 
 import { cleanPath, isWithin } from "../../../../proto/base/path.ts";
 import { shortList } from "../../../../proto/base/text.ts";

@@ -38,6 +38,8 @@ export function checkProject(view: ReadTx, request: ProjectRequest): void {
     const difference = differenceFrom(view, stack, project.services);
     if (difference !== undefined) throw rejection(request, `may belong to another project, because ${difference}`);
   } else if (!isSameProject({ stored, other })) {
+    // A name key is copied along with a file, and a variable follows the user to other directories, so the services must match.
+    if (project.isNameDeclared && differenceFrom(view, stack, project.services) === undefined) return;
     // The hosts, paths and repositories of other users are not for deployers.
     const owner = byDeployer ? "" : ` (${describeProject(stored)})`;
     throw rejection(request, `belongs to another project${owner}, and this one is ${describeProject(other)}`);

@@ -67,16 +67,21 @@ test("another project is rejected before it builds, uploads or removes anything"
   assert.equal(second.uploads.size, 0);
 });
 
-test("a name from the file, .env or the shell is not explicit", async (t) => {
+test("a name from the file, .env or the shell is explicit only for the same services", async (t) => {
   const { first, second } = open(t);
   await succeeds(first, "up");
+  await fails(second, ["up"]);
   second.edit({ db: DB }, `${VOLUMES}name: shop`);
+  await succeeds(second, "up", "--plan");
+  second.edit({ db: { ...DB, image: "other:1" } }, `${VOLUMES}name: shop`);
   await fails(second, ["up"]);
   await fails(second, ["up", "-p", ""]);
   second.write({ ".env": "COMPOSE_PROJECT_NAME=shop" });
   await fails(second, ["up"]);
   second.env = { COMPOSE_PROJECT_NAME: "shop" };
   await fails(second, ["down"]);
+  second.edit({ db: DB }, VOLUMES);
+  await succeeds(second, "up");
 });
 
 test("-p gives the stack to the project, unless it only plans or is rolled back", async (t) => {
