@@ -91,8 +91,8 @@ test("a service with a host path scales to 0 and back meanwhile, and its removal
   for (const replicas of [0, 1]) await mixed.current("m1", "service", "scale", `host=${replicas}`);
   assert.equal(await nodeOf(), before);
   await mixed.current("m1", "service", "scale", "host=0");
-  await assert.rejects(lab.run("service", "rm", "host"), /finish the upgrade first/);
-  await lab.run("service", "rm", "--yes", "host");
+  await assert.rejects(mixed.current("m1", "service", "rm", "host"), /finish the upgrade first/);
+  await mixed.current("m1", "service", "rm", "--yes", "host");
   await lab.until((view) => (view.service("host") === undefined && view.tasks("host").length === 0 ? true : undefined));
 });
 

@@ -23,9 +23,10 @@ export interface StackRemoval extends StackTarget, Confirmable {
 /** A missing stack causes only a warning. */
 export async function removeStack(
   client: OperationClient,
-  { name, claim: project, confirm, detach, expire }: StackRemoval,
+  request: StackRemoval,
   onProgress: OnProgress<StackEvent>,
 ): Promise<void> {
+  const { name, claim: project, confirm, detach, expire } = request;
   const control = await client.control();
   const requestId = newId(systemRandom);
   const services = await deployedServices(client, name);
