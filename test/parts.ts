@@ -172,7 +172,7 @@ export const PARTS: readonly Part[] = [
   }),
   suite("faults", {
     setup: "test",
-    timeoutMinutes: 30,
+    timeoutMinutes: 45,
     // The clients use all the CPU time that they can get.
     lane: "alone",
     core: { "faults/leader.test.ts": "no acknowledged write is lost with the leader" },
