@@ -23,6 +23,7 @@ import { earlyPass, finalPass, openLocalCopy } from "./rsync/local-copy.ts";
 import { precopy } from "./rsync/mirror.ts";
 import { checkPlain } from "./rsync/plain.ts";
 import type { JobHandler, JobRun } from "./types.ts";
+import { packList, unpackList } from "./carried-list.ts";
 
 /** How often the final job checks whether the tasks have stopped. The leader limits the wait. */
 const IDLE_CHECK_MS = 100;
@@ -86,6 +87,8 @@ async function convert({ clock, volumes }: ConvertDeps, run: JobRun, work: Conve
   const finish = async (): Promise<void> => {
     await fill(() => finalPass(copy, changed, signal));
     await copy.mirror.close();
+    const list = await packList(copies.find(name));
+    if (list !== undefined) await unpackList(list, staged);
     await staging.complete(work.stagedId);
     // The update may have failed while this node was cut off, and must then have no later effect.
     await run.confirm();

@@ -18,7 +18,6 @@ import type { LocalVolumes } from "./local.ts";
 import { noteOwnDisk } from "./own-disk.ts";
 import type { VolumeRecord } from "./record.ts";
 import type { Removal } from "./removals.ts";
-import { boundFileState } from "./bound-file.ts";
 import { fileExportOf } from "./file-export.ts";
 import { readHostMounts } from "./host-mounts.ts";
 import { examineHostPath, hostStorageOf } from "./host-storage.ts";
@@ -100,6 +99,7 @@ export class VolumeInventory {
     }));
     for (const volumes of batchesOf<NodeVolume>(listed, NodeVolume)) yield frameOf(volumes);
     for (const { name } of files === true ? records.filter((each) => !isExternal(each)) : []) {
+      const { boundFileState } = await import("./bound-file.ts");
       const file = await boundFileState(this.#volumes.dirOf(name), signal);
       yield frameOf([NodeVolume.create({ name, file })]);
     }

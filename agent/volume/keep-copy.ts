@@ -2,7 +2,6 @@
 
 import { join } from "node:path";
 import { DATA } from "./record.ts";
-import { adoptBoundFile } from "./bound-file.ts";
 import type { StoredVolume } from "./types.ts";
 import type { VolumeUsers } from "./users.ts";
 
@@ -26,6 +25,7 @@ export async function keepCopy(
   { containerId, content, done, find, name, task }: KeepCopyRequest,
   signal: AbortSignal,
 ): Promise<void> {
+  const { adoptBoundFile } = await import("./bound-file.ts");
   const volume = await ensure();
   const { hasEnded, path } = find();
   const user = users.get(containerId) ?? { containerId, task, volumes: [], hasEnded };

@@ -18,7 +18,7 @@ import { ensureVolume } from "./ensure.ts";
 import { VolumeMounts } from "./mounts.ts";
 import type { VolumePlugins } from "./plugins/plugins.ts";
 import { DATA, type VolumeRecord, isAnonymous } from "./record.ts";
-import { Refills } from "./refill.ts";
+import type { Refills } from "./refill.ts";
 import type { Removal } from "./removals.ts";
 import { type HoldRequest, type VolumeRequest, anonymous, checkNoFailover, checkSameOptions } from "./request.ts";
 import { VolumeReplicaGate } from "./replica-gate.ts";
@@ -62,7 +62,6 @@ export class LocalVolumes {
   readonly #catalog: VolumeCatalog;
   readonly #mounts: VolumeMounts;
   readonly #users: VolumeUsers;
-  readonly #refills: Refills;
   #sized: Promise<SizedVolumes> | undefined;
 
   constructor(options: LocalVolumesOptions) {
@@ -81,7 +80,6 @@ export class LocalVolumes {
     this.gate = new VolumeReplicaGate(options);
     this.changed = this.#catalog.changed;
     this.staging = new StagedCopies(this.#catalog, options.clock);
-    this.#refills = new Refills({ ...options, catalog: this.#catalog, staging: this.staging, tool: this.tool });
     this.copies = new LocalCopies({
       catalog: this.#catalog,
       clock: options.clock,
@@ -91,7 +89,7 @@ export class LocalVolumes {
     this.#mounts = new VolumeMounts({
       catalog: this.#catalog,
       content,
-      refills: this.#refills,
+      refills: () => this.#refills(),
       users: this.#users,
       volumes: this,
       ensure: (request, containerId, signal) => this.#ensure(request, containerId, signal),
@@ -276,7 +274,7 @@ export class LocalVolumes {
     const keep = async (): Promise<void> => {
       const { name, origin } = request;
       const isOwn = await keepAnonymous(deps, request);
-      if (origin !== undefined) await this.#refills.adopt({ name, origin, isOwn }, signal);
+      if (origin !== undefined) await (await this.#refills()).adopt({ name, origin, isOwn }, signal);
     };
     return this.#withLock(request.name, keep, signal);
   }
@@ -316,6 +314,12 @@ export class LocalVolumes {
         });
       }
     }
+  }
+
+  /** Most nodes have no volume that follows an image, so its code is loaded on first use. */
+  async #refills(): Promise<Refills> {
+    const { Refills } = await import("./refill.ts");
+    return new Refills({ ...this.#options, catalog: this.#catalog, staging: this.staging, tool: this.tool });
   }
 
   #withLock<T>(name: string, action: () => Promise<T>, signal: AbortSignal): Promise<T> {

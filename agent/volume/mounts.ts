@@ -13,7 +13,7 @@ import type { LocalCopies } from "./copies.ts";
 import { checkMountable } from "./copy-rules.ts";
 import { checkOwnDisk } from "./own-disk.ts";
 import { DATA, copyOf, hasDataDir, isAnonymous } from "./record.ts";
-import { Refills } from "./refill.ts";
+import type { Refills } from "./refill.ts";
 import type { VolumeReplicaGate } from "./replica-gate.ts";
 import {
   type HoldRequest,
@@ -26,13 +26,12 @@ import {
 import type { StoredVolume } from "./types.ts";
 import { VolumeUsers } from "./users.ts";
 import { FILE_LABEL } from "../../proto/model/volume/bound-file.ts";
-import { updateBoundFile } from "./bound-file.ts";
 import { DIRECTORY_LABEL, changedAtOf } from "../../proto/model/volume/directory.ts";
 
 interface MountDeps {
   readonly catalog: VolumeCatalog;
   readonly content: VolumeContent;
-  readonly refills: Refills;
+  readonly refills: () => Promise<Refills>;
   readonly users: VolumeUsers;
   readonly volumes: {
     readonly copies: LocalCopies;
@@ -194,11 +193,14 @@ export class VolumeMounts {
       await this.#catalog.save({ ...record, mountpoint });
     const data = mountpoint ?? join(path, DATA);
     const { isMounted } = backend;
-    if (fileSeed !== undefined) await updateBoundFile(data, { ...fileSeed, restoredAtMs: changedAtOf(record) }, signal);
+    if (fileSeed !== undefined)
+      await (
+        await import("./bound-file.ts")
+      ).updateBoundFile(data, { ...fileSeed, restoredAtMs: changedAtOf(record) }, signal);
     const isShared = this.#users.of(name).some((user) => !user.hasEnded && user.containerId !== containerId);
     const blocker = this.#users.unmanaged(name)?.task;
     if (DIRECTORY_LABEL in record.labels) await this.#updateDirectory(use, { containerId, data }, signal);
-    if (origin !== undefined) await this.#deps.refills.follow({ name, origin, isShared, blocker }, signal);
+    if (origin !== undefined) await (await this.#deps.refills()).follow({ name, origin, isShared, blocker }, signal);
     if (use.createsSubpath === true && subpath !== "")
       await this.#deps.volumes.tool.createSubpath({ data, subpath }, signal);
     await this.#deps.content.fill(
