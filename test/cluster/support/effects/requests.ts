@@ -12,6 +12,7 @@ import { CopyOpen_Action, StreamFrame } from "../../../../proto/gen/streams.ts";
 import { imageUpload } from "../../../../proto/rpc/image-upload.ts";
 import { stackMessages } from "../../../../proto/rpc/stack-messages.ts";
 import { BANK, DESTINATION, IMAGE, OWN, type Owner, STOPPED, mounting, redirecting, specOf } from "./owners.ts";
+import { DirectoryQuery } from "../../../../proto/gen/volumes.ts";
 
 export interface Target extends Owner {
   /** The stored object of this kind whose name ends in the pattern `key`. */
@@ -126,7 +127,7 @@ const VOLUMES: Requests = {
   restoreVolumes: (t) => ({ ...stack(t), overwrite: true, stop: true }),
   cancelVolumeRestore: (t) => ({ ref: data(t).volume }),
   listDirectoryVolumes: ({ name }) => ({ ref: name }),
-  compareDirectory: ({ name }) => ({ stack: name, query: { volume: `${name}_data` } }),
+  compareDirectory: ({ name }) => ({ stack: name, query: DirectoryQuery.create({ volume: `${name}_data` }) }),
   replaceVolume: (t) => ({
     ...data(t),
     seed: MountedImage.create({
