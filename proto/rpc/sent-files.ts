@@ -3,7 +3,7 @@
 import { promisify } from "node:util";
 import { gunzip, gzip } from "node:zlib";
 import { causedBy, invalid } from "../base/errors.ts";
-import { type Entry, isListName } from "../model/volume/file-list.ts";
+import { type Entry, type FileList, isListName } from "../model/volume/file-list.ts";
 
 export type Entries = readonly (readonly [name: string, entry: Entry])[];
 /** Null deletes the name. */
@@ -66,4 +66,12 @@ export function areEdits(edits: Edits): boolean {
 
 export function areEntries(entries: Entries): boolean {
   return areEdits(entries) && (entries as Edits).every(([, entry]) => entry !== null);
+}
+
+export function withEdits(files: FileList, edits: Edits): FileList {
+  const result = new Map(files);
+  for (const [name, entry] of edits)
+    if (entry === null) result.delete(name);
+    else result.set(name, entry);
+  return result;
 }

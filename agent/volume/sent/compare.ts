@@ -14,6 +14,7 @@ import {
   areEdits,
   packJson,
   unpackJson,
+  withEdits,
 } from "../../../proto/rpc/sent-files.ts";
 import type { LocalVolumes } from "../local.ts";
 import type { FetchSeed } from "../seed.ts";
@@ -61,10 +62,7 @@ async function lastSent(deps: CompareDeps, query: DirectoryQuery, signal: AbortS
 async function conflictsOf({ volumes }: CompareDeps, query: DirectoryQuery, signal: AbortSignal): Promise<Conflicts> {
   const edits = await unpackJson<Edits>(query.edits, areEdits);
   const sent = await sentFiles(volumes.stored(volumes.get(query.volume)));
-  const after = new Map(sent);
-  for (const [name, entry] of edits)
-    if (entry === null) after.delete(name);
-    else after.set(name, entry);
+  const after = withEdits(sent ?? new Map(), edits);
   const change = { data: volumes.dirOf(query.volume), before: sent ?? onlyRoot(after), after };
   return (await planEdits(change, signal)).conflicts;
 }

@@ -13,6 +13,7 @@ import {
 import type { SeedList } from "../../../proto/rpc/sent-files.ts";
 import { type MergePlan, type Step, type VolumeReader, planMerge } from "../merge.ts";
 import { accessOf, atName, eachChild, entryAt, statAt, walk } from "./tree.ts";
+import { isShallow } from "./steps.ts";
 
 export interface Change {
   /** The volume's data. */
@@ -69,12 +70,16 @@ export async function planChange(change: Change, source: Source, signal: AbortSi
   const roots = { own: change.data, source: source.files };
   for (const [name, isReplaced] of zones)
     for (const step of isReplaced ? await replacing(name, { ...roots, opened, zones }) : []) steps.set(step.name, step);
-  const isCovered = ({ name }: Step): boolean =>
-    selfAndParents(name)
-      .drop(1)
-      .some((parent) => ["remove", "replace"].includes(steps.get(parent)?.kind ?? ""));
   const sorted = [...steps.keys()].sort().flatMap((name) => steps.get(name) ?? []);
-  return { conflicts: plan.conflicts, steps: sorted.filter((step) => !isCovered(step)) };
+  return { conflicts: plan.conflicts, steps: sorted.filter((step) => !isCovered(step.name, steps)) };
+}
+
+/** Whether one of the steps, by their names, removes or replaces a directory above the name. */
+export function isCovered(name: string, steps: ReadonlyMap<string, Step>): boolean {
+  return selfAndParents(name)
+    .drop(1)
+    .map((parent) => steps.get(parent))
+    .some((step) => step !== undefined && !isShallow(step));
 }
 
 /** Many programs take ownership of their files, so only what the user has changed is applied. */

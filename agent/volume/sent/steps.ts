@@ -16,7 +16,7 @@ interface Trees {
 }
 
 /** Such a step leaves the contents alone, so an empty directory with the same owner and mode is saved for it. */
-function isShallow({ kind }: Step): boolean {
+export function isShallow({ kind }: Step): boolean {
   return kind === "set access" || kind === "remove if empty";
 }
 

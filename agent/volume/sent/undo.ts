@@ -4,11 +4,11 @@
 import { type SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { FilesChange } from "../../../proto/gen/specs.ts";
 import { CHANGE_LABEL, DIRECTORY_LABEL, changedAtOf } from "../../../proto/model/volume/directory.ts";
-import { innermost, selfAndParents } from "../../../proto/model/volume/file-list.ts";
+import { innermost } from "../../../proto/model/volume/file-list.ts";
 import { availableSteps, printNames } from "./change.ts";
 import { type Directory, commitChange, discardLastChange, lastChange, recover } from "./journal.ts";
 import { sentFiles } from "./lists.ts";
-import { planChange } from "./plan.ts";
+import { isCovered, planChange } from "./plan.ts";
 
 /** Afterwards the volume ignores the change, also if it never got it. Throws FailedPrecondition if edits have to stay. */
 export async function undoChange(directory: Directory, { atMs }: FilesChange, signal: AbortSignal): Promise<void> {
@@ -29,9 +29,8 @@ export async function undoChange(directory: Directory, { atMs }: FilesChange, si
   const source = { files: last.saved, replaced: last.replaced };
   const zones = new Map(last.replaced);
   const isReplaced = (each: string): boolean => innermost(each, zones) === true;
-  const kinds = new Map(last.steps.map((step) => [step.name, step.kind]));
-  const wasChanged = (each: string): boolean =>
-    kinds.has(each) || selfAndParents(each).some((parent) => ["remove", "replace"].includes(kinds.get(parent) ?? ""));
+  const applied = new Map(last.steps.map((step) => [step.name, step]));
+  const wasChanged = (each: string): boolean => applied.has(each) || isCovered(each, applied);
   const plan = await planChange({ data, before, after }, source, signal);
   // The files may be one database, so if one cannot return to its earlier version, none does.
   const conflicts = plan.conflicts.filter((each) => wasChanged(each) && after.has(each));

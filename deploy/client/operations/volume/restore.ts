@@ -118,7 +118,7 @@ async function untilRestored(
 }
 
 /** Returns the restore once it has ended. */
-export async function followRestore(
+async function followRestore(
   client: OperationClient,
   id: string,
   onProgress: OnProgress<JobProgress>,

@@ -3,10 +3,10 @@
 import { isSwarmError, unavailable } from "../../../../../proto/base/errors.ts";
 import type { DirectoryVolume } from "../../../../../proto/gen/volumes.ts";
 import type { FileList } from "../../../../../proto/model/volume/file-list.ts";
-import type { Conflicts, Edits } from "../../../../../proto/rpc/sent-files.ts";
+import { type Conflicts, type Edits, withEdits } from "../../../../../proto/rpc/sent-files.ts";
 import type { OperationClient } from "../../../operation.ts";
 import { type DirectoryCopy, conflictsIn, lastSentTo } from "../../../queries/directory-volumes.ts";
-import { editsBetween, withEdits } from "./local-edits.ts";
+import { editsBetween } from "./local-edits.ts";
 
 export interface Copies {
   /** These three describe the copy that got the latest change. */

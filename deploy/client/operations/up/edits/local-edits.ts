@@ -50,14 +50,6 @@ export async function localEdits(comparison: Comparison, signal: AbortSignal): P
   return [...edited, ...absent.flatMap((name): Edits => (spared.has(name) ? [] : [[name, null]]))];
 }
 
-export function withEdits(files: FileList, edits: Edits): FileList {
-  const result = new Map(files);
-  for (const [name, entry] of edits)
-    if (entry === null) result.delete(name);
-    else result.set(name, entry);
-  return result;
-}
-
 export function editsBetween({ from, to }: Readonly<Record<"from" | "to", FileList>>): Edits {
   const names = [...new Set([...from.keys(), ...to.keys()])];
   return names.flatMap((name): Edits =>

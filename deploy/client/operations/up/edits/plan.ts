@@ -71,7 +71,8 @@ async function planSeed(directory: Directory, zones: Zones, list: () => Promise<
     pending.length > 0
       ? pending.some(({ volumeSeed }) => volumeSeed?.files?.content === scanned.content)
       : merged.length === 0;
-  if (conflicts.length > 0 || (isSent && replaced.length === 0 && !isUneven(directory, copies))) return undefined;
+  const isForAll = isUneven(directory, copies);
+  if (conflicts.length > 0 || (isSent && replaced.length === 0 && !isForAll)) return undefined;
   if (replaced.length === 0 && pending.some(({ filesChange }) => filesChange?.replaces === true))
     directory.scope.obstacles.add(
       directory.source.at,
@@ -92,7 +93,7 @@ async function planSeed(directory: Directory, zones: Zones, list: () => Promise<
   return seedOf(directory, {
     edits,
     pending,
-    isForAll: isUneven(directory, copies),
+    isForAll,
     scanned,
     sent: copies.sent,
     zones,

@@ -4,10 +4,9 @@ import type { Mount } from "../../../../../proto/gen/specs.ts";
 import { RETAINED_SEED_BYTES_MAX, seesChange } from "../../../../../proto/model/volume/directory.ts";
 import { type FileList, selfAndParents } from "../../../../../proto/model/volume/file-list.ts";
 import { directoryKey } from "../../../../../proto/model/volume/project-volumes.ts";
-import { type Edits, type SeedList, packJson } from "../../../../../proto/rpc/sent-files.ts";
+import { type Edits, type SeedList, packJson, withEdits } from "../../../../../proto/rpc/sent-files.ts";
 import type { ScannedFiles } from "../scan-files.ts";
 import type { Directory } from "./directory.ts";
-import { withEdits } from "./local-edits.ts";
 import { type Zones, nameOf, pathOf, zoneOf } from "./zones.ts";
 
 export interface Seed {
