@@ -10,7 +10,7 @@ import type { ClusterNeeds } from "../../agent/image/cleanup/service-images.ts";
 import type { Origin } from "../../agent/image/content.ts";
 import { ImageProvider, type RequestedImage } from "../../agent/image/provide.ts";
 import type { ImageStore } from "../../agent/image/store/image-store.ts";
-import { type ScannedFiles, scanFiles } from "../../deploy/client/operations/up/scan-files.ts";
+import { type PackedFiles, packFiles } from "../../deploy/client/operations/up/pack-files.ts";
 import { decodeBackup, encodeWithAttachments } from "../../manager/features/state-backup/format.ts";
 import { filesToAttach, loadFiles, missingFiles } from "../../manager/features/state-backup/project-files.ts";
 import { systemClock } from "../../proto/base/clock.ts";
@@ -30,11 +30,11 @@ function conf(files: Files = { key: "secret" }): string {
   return dir;
 }
 
-function upload(store: ImageStore, scanned: ScannedFiles, stack = "shop"): Promise<string> {
+function upload(store: ImageStore, scanned: PackedFiles, stack = "shop"): Promise<string> {
   return store.files.store({ stack, archiveHash: scanned.archiveHash }, scanned.archive(), signal);
 }
 
-async function unpacked(scanned: ScannedFiles): Promise<string> {
+async function unpacked(scanned: PackedFiles): Promise<string> {
   const { store } = await openStore();
   return `${(await store.resolve(await upload(store, scanned))).layers[0]}/files`;
 }
@@ -61,19 +61,19 @@ test("a linked directory arrives with its names, modes, owners, times and links,
   execFileSync("mkfifo", [`${dir}/pipe`]);
   await using server = createServer().listen(`${dir}/socket`);
   await once(server, "listening");
-  const scanned = await scanFiles(`${dir}/../link`);
-  assert.partialDeepStrictEqual(scanned, { kind: "directory", bytes: 300_018, skipped: [`${dir}/socket`] });
+  const scanned = await packFiles(`${dir}/../link`);
+  assert.partialDeepStrictEqual(scanned, { bytes: 300_018, skipped: [`${dir}/socket`] });
   const [copy, format] = [await unpacked(scanned), "%P %y %m %U:%G %Ts %n %l"];
   assert.deepEqual(list(copy, format), list(dir, format));
   assert.equal(fs.readFileSync(`${copy}/same`, "utf8"), "k".repeat(300_000));
-  for (const name of ["pipe", "socket"]) await assert.rejects(scanFiles(`${dir}/${name}`), /only on its own host/);
+  for (const name of ["pipe", "socket"]) await assert.rejects(packFiles(`${dir}/${name}`), /only on its own host/);
 });
 
 test("the content ignores times and who checked the project out, and nothing else", async () => {
   const after = async (script: string): Promise<string> => {
     const cwd = conf({ a: "1", l: { link: "a" } });
     execFileSync("sh", ["-ec", script], { cwd });
-    return (await scanFiles(cwd)).content;
+    return (await packFiles(cwd)).content;
   };
   const same = ["true", "touch -d 2001-01-01 a .", "chown -R 501:20 ..; chmod -R g+w ."];
   const different = ["true", "printf 2 >a", "chmod +x a", "chown 9 a", "chgrp 9 a", "mv a b", "mkdir d", "ln -sf b l"];
@@ -83,7 +83,7 @@ test("the content ignores times and who checked the project out, and nothing els
 
 test("an excluded path leaves an empty mount point", async () => {
   const dir = conf({ "data/rows": "1", file: "2", l: { link: "data" } });
-  const scanned = await scanFiles(dir, { exclude: ["data", "file", "a/b", "l/x", "../y"].map((to) => `${dir}/${to}`) });
+  const scanned = await packFiles(dir, { exclude: ["data", "file", "a/b", "l/x", "../y"].map((to) => `${dir}/${to}`) });
   assert.equal(scanned.bytes, 0);
   assert.deepEqual(list(await unpacked(scanned), "%y %P"), ["d ", "d a", "d a/b", "d data", "f file", "l l"]);
 });
@@ -92,7 +92,7 @@ test("files from macOS belong to root, and any user may write to those that are 
   const [shared, own] = [0o644, 0o600].map((mode) => ({ mode, owner: 501 }));
   const dir = conf({ "./": { mode: 0o755, owner: 501 }, db: { ...shared }, "my.cnf": { ...shared }, key: { ...own } });
   Object.defineProperty(process, "platform", { value: "darwin" });
-  const scanned = await scanFiles(dir, { isWritable: true }).finally(() =>
+  const scanned = await packFiles(dir, { isWritable: true }).finally(() =>
     Object.defineProperty(process, "platform", { value: "linux" }),
   );
   assert.deepEqual(scanned.rootOnly, [`${dir}/key`]);
@@ -101,12 +101,12 @@ test("files from macOS belong to root, and any user may write to those that are 
 
 test("missing, reserved, unreadable and oversized files are rejected before anything is sent", async () => {
   const dir = conf({ "../": { mode: 0o755 }, key: { text: "k", mode: 0o600 } });
-  await assert.rejects(scanFiles(`${dir}/none`), { code: "NotFound" });
-  await assert.rejects(scanFiles(conf({ ".wh.a": "" })), /rename .*conf\/\.wh\.a/);
+  await assert.rejects(packFiles(`${dir}/none`), { code: "NotFound" });
+  await assert.rejects(packFiles(conf({ ".wh.a": "" })), /rename .*conf\/\.wh\.a/);
   process.seteuid?.(501);
-  await assert.rejects(scanFiles(dir), /conf\/key.*make it readable/).finally(() => process.seteuid?.(0));
+  await assert.rejects(packFiles(dir), /conf\/key.*make it readable/).finally(() => process.seteuid?.(0));
   fs.truncateSync(`${dir}/key`, FILES_BYTES_MAX + 1);
-  await assert.rejects(scanFiles(dir), /larger than 10 ?GiB/);
+  await assert.rejects(packFiles(dir), /larger than 10 ?GiB/);
 });
 
 test("files that change after the scan, or have too many entries, are not stored", async () => {
@@ -118,17 +118,17 @@ test("files that change after the scan, or have too many entries, are not stored
     ["cp -p key ../old; printf SECRET >key; touch -r ../old key", /changed while they were being sent/],
   ] as const) {
     const cwd = conf();
-    const scanned = await scanFiles(cwd);
+    const scanned = await packFiles(cwd);
     execFileSync("sh", ["-ec", script], { cwd });
     await assert.rejects(upload(store, scanned), error);
   }
   const options = { reference: "", message: "", config: {}, entriesMax: 1 };
-  await assert.rejects(statuses(store.importTar(options, (await scanFiles(conf())).archive(), signal)), /1 entries/);
+  await assert.rejects(statuses(store.importTar(options, (await packFiles(conf())).archive(), signal)), /1 entries/);
   assert.deepEqual(await store.list(), []);
 });
 
 test("a stack's repeated upload is the same image, and another stack's shares no layer with it", async () => {
-  const [{ store }, scanned] = [await openStore(), await scanFiles(conf())];
+  const [{ store }, scanned] = [await openStore(), await packFiles(conf())];
   assert.equal(await upload(store, scanned), await upload(store, scanned));
   await upload(store, scanned, "bank");
   assert.equal(new Set((await store.list()).flatMap(({ layers }) => layers)).size, 2);
@@ -136,7 +136,7 @@ test("a stack's repeated upload is the same image, and another stack's shares no
 
 test("a node of another architecture gets them from peers only, and only as their stack's files", async () => {
   const [{ store }, other] = [await openStore(), await openStore(undefined, { architecture: "arm64" })];
-  const digest = await upload(store, await scanFiles(conf()));
+  const digest = await upload(store, await packFiles(conf()));
   const origins: Origin[] = [];
   const noRegistry = (): never => assert.fail("a registry was used");
   const provider = new ImageProvider({
@@ -172,7 +172,7 @@ test("they are removed an hour after the last need, and never while no manager r
       state === "unknown" ? state : held.flatMap(({ id }) => (state === "needed" ? { ...need, id } : [])),
     );
   const { dir, store } = await openStore(undefined, { needed, clock: { ...systemClock, now: () => nowMs } });
-  await upload(store, await scanFiles(conf()));
+  await upload(store, await packFiles(conf()));
   const countAfter = async (minutes: number, next: string): Promise<number> => {
     [nowMs, state] = [nowMs + minutes * 60_000, next];
     await store.clean(signal);
@@ -191,7 +191,7 @@ async function deployed(): Promise<{ cluster: ImageCluster; assertOn: (store: Im
   const cluster = await ImageCluster.open("m1", "m2");
   const contents = new Map<string, string>();
   for (const [path, key] of Object.entries({ "./small": "secret", "./large": "secret".repeat(100_000) })) {
-    const digest = await upload(cluster.on("m2"), await scanFiles(conf({ key })));
+    const digest = await upload(cluster.on("m2"), await packFiles(conf({ key })));
     const mount = Mount.create({ type: Mount_Type.IMAGE, image: { digest, files: { path, stack: "shop" } } });
     await cluster.deploy({ image: "web:1", mounts: [mount] });
     contents.set(digest, key);
@@ -242,10 +242,10 @@ test("neither uploads nor copies from other nodes leave the disk nearly full", a
   t.after(() => execFileSync("umount", ["-l", disk]));
   const [{ store }, { store: other }] = [await openStore(`${disk}/images`, ON_TMPFS), await openStore()];
   const full = { code: "ResourceExhausted", message: /not enough disk space for project files/ };
-  const many = await scanFiles(conf(Object.fromEntries(Array.from({ length: 1_500 }, (_, at) => [`f${at}`, "x"]))));
+  const many = await packFiles(conf(Object.fromEntries(Array.from({ length: 1_500 }, (_, at) => [`f${at}`, "x"]))));
   await assert.rejects(upload(store, many), full);
   await assert.rejects(statuses(store.load(other.save([await upload(other, many)], signal), signal)), full);
-  const scanned = await scanFiles(conf({ key: "k".repeat(300_000) }));
+  const scanned = await packFiles(conf({ key: "k".repeat(300_000) }));
   await assert.rejects(async () => {
     for (let stack = 0; stack < 20; stack++) await upload(store, scanned, `s${stack}`);
   }, full);

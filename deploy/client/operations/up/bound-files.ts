@@ -8,13 +8,12 @@ import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { peakReplicas } from "../../../../proto/model/service/autoscale.ts";
 import { isGlobal } from "../../../../proto/model/service/mode.ts";
 import { FILE_LABEL } from "../../../../proto/model/volume/bound-file.ts";
-import type { StackScope } from "../../../docker/compose/stack/scope.ts";
 import type { LocalSource } from "../../../docker/compose/up/binds.ts";
-import type { ScannedFiles } from "./scan-files.ts";
+import type { PackedFiles } from "./pack-files.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
+import type { VolumePlan } from "./plan-volume.ts";
 import type { Choices } from "./choices.ts";
-import type { DirectoryPlan } from "./edits/plan.ts";
-import type { LocalPaths } from "./local-paths.ts";
+import type { LocalScope } from "./local-paths.ts";
 
 /** Leaves out the copies that a `--replace` has given up, which only a node without a task still has. */
 export function changedCopies(all: readonly BoundFileCopy[]): readonly BoundFileCopy[] {
@@ -28,23 +27,23 @@ interface BoundFile {
   readonly choices: Choices & { readonly remembered: readonly string[] };
   readonly copies: readonly BoundFileCopy[];
   /** Returns undefined after adding an obstacle. */
-  readonly scan: () => Promise<ScannedFiles | undefined>;
+  readonly pack: () => Promise<PackedFiles | undefined>;
 }
 
 /** Adds an obstacle if both the local file and a copy differ from what they started as, and no side is chosen. */
 export async function planBoundFile(
-  { choices: { keep, remembered, replace }, copies, scan, source: { at, path } }: BoundFile,
-  { local, notes, obstacles }: StackScope & { readonly local: LocalPaths },
-): Promise<DirectoryPlan & { readonly scanned?: ScannedFiles | undefined }> {
+  { choices: { keep, remembered, replace }, copies, pack, source: { at, path } }: BoundFile,
+  { local, notes, obstacles }: LocalScope,
+): Promise<VolumePlan> {
   const note = (text: string): void =>
     notes.add(at, asWarning("local-edits-not-sent", `the cluster's copy of ${path} is kept, so ${text} not deployed`));
   if (keep.length > 0) note("any local change to it is");
-  const scanned = keep.length === 0 && local.inspect(path).kind === "file" ? await scan() : undefined;
-  if (scanned === undefined) return { kept: keep.length > 0 ? keep : remembered, seed: undefined };
-  if (replace.length > 0) return { kept: [], seed: { scanned, untouched: [], replaced: [path] } };
+  const packed = keep.length === 0 && local.inspect(path).kind === "file" ? await pack() : undefined;
+  if (packed === undefined) return { kept: keep.length > 0 ? keep : remembered, seed: undefined };
+  if (replace.length > 0) return { kept: [], seed: { untouched: [], replaced: [path] }, packed };
   const changed = changedCopies(copies);
-  const copy = changed.find(({ state }) => state?.content !== scanned.content);
-  if (copy === undefined) return { kept: changed.length > 0 ? remembered : [], seed: undefined, scanned };
+  const copy = changed.find(({ state }) => state?.content !== packed.content);
+  if (copy === undefined) return { kept: changed.length > 0 ? remembered : [], seed: undefined, packed };
   const word = shellWord(path);
   if (remembered.length > 0) note("its local change is");
   else

@@ -15,8 +15,9 @@ import { loadStack, readProject } from "../stack/load.ts";
 import type { PrepareRequest } from "../stack/prepare.ts";
 import { storedSourceOf } from "../stack/stored-source.ts";
 import { checkAbsoluteBinds } from "./absolute-binds.ts";
-import { type ScannedBinds, scanBinds, withPerNodeSeeds } from "./binds.ts";
+import { type ScannedBinds, scanBinds } from "./binds.ts";
 import { localPaths } from "./local-paths.ts";
+import { withPerNodeSeeds } from "./per-node-seeds.ts";
 
 /** The mounts in its spec are incomplete until `withStoredBinds`. */
 export interface LoadedProject extends ConvertedStack {

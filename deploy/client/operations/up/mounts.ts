@@ -33,12 +33,12 @@ export async function withStoredBinds(
   const images = mounts
     .filter((each) => each.filesChange === undefined || isBoundFile(each))
     .map((each) => each.image ?? each.volumeSeed);
-  const uploads = [...binds.scans].map(async ([source, scanned]) => {
+  const uploads = [...binds.uploads].map(async ([source, packed]) => {
     const { path } = source;
     // A seed with edits also has a list, so equal files do not make it the same.
-    const current = images.find((image) => image?.files?.path === path && image.files.content === scanned.content);
-    const reused = scanned.hasList ? undefined : current;
-    const { image } = await storeFiles(client, { stack: stack.name, path, scanned, current: reused, plan }, onProgress);
+    const current = images.find((image) => image?.files?.path === path && image.files.content === packed.content);
+    const reused = packed.hasList ? undefined : current;
+    const { image } = await storeFiles(client, { stack: stack.name, path, packed, current: reused, plan }, onProgress);
     return [source, image] as const;
   });
   const stored = new Map<unknown, MountedImage>(await Promise.all(uploads));

@@ -11,13 +11,13 @@ import type { MountedImage } from "../../../../proto/gen/specs.ts";
 import { FILES_ENTRY, PLANNED_DIGEST } from "../../../../proto/model/image/project-files.ts";
 import { imageUpload } from "../../../../proto/rpc/image-upload.ts";
 import { type OnProgress, type OperationClient, reportLabeled } from "../../operation.ts";
-import type { ScannedFiles } from "./scan-files.ts";
+import type { PackedFiles } from "./pack-files.ts";
 
 export interface StoreFilesRequest {
   readonly stack: string;
   /** Relative to the project: "./conf". */
   readonly path: string;
-  readonly scanned: ScannedFiles;
+  readonly packed: PackedFiles;
   /** What the stack has for this path now. */
   readonly current?: MountedImage | undefined;
   /** Uploads nothing. The result is then good only for a plan. */
@@ -34,16 +34,16 @@ export async function storeFiles(
   request: StoreFilesRequest,
   onProgress: OnProgress<FilesStored>,
 ): Promise<{ readonly source: string; readonly image: MountedImage }> {
-  const { current, path, plan = false, scanned, stack } = request;
+  const { current, path, plan = false, packed, stack } = request;
   const store = async (): Promise<string> => {
-    const isSame = current?.files?.content === scanned.content;
+    const isSame = current?.files?.content === packed.content;
     if (isSame && (await replicate(client, { stack, digest: current.digest, dryRun: true }))) return current.digest;
     reportLabeled(onProgress, warningsOf(request));
     if (plan) return PLANNED_DIGEST;
     const digest = await upload(client, request);
     if (!(await replicate(client, { stack, digest, dryRun: false })))
       throw unavailable("the manager that received it has not reported it to the leader: try again");
-    onProgress({ kind: "files-stored", path, bytes: scanned.sentBytes ?? scanned.bytes });
+    onProgress({ kind: "files-stored", path, bytes: packed.bytes });
     return digest;
   };
   const digest = await turns.run(store, client.signal).catch((error: unknown) => {
@@ -52,18 +52,18 @@ export async function storeFiles(
   const files = {
     path,
     stack,
-    content: scanned.content,
-    sizeBytes: scanned.sentBytes ?? scanned.bytes,
+    content: packed.content,
+    sizeBytes: packed.bytes,
     privateCopy: false,
   };
   return { source: path, image: { subpath: FILES_ENTRY, digest, local: undefined, files } };
 }
 
-async function upload(client: OperationClient, { scanned, stack }: StoreFilesRequest): Promise<string> {
-  const header = ImageUploadHeader.create({ files: { stack, archiveHash: scanned.archiveHash } });
+async function upload(client: OperationClient, { packed, stack }: StoreFilesRequest): Promise<string> {
+  const header = ImageUploadHeader.create({ files: { stack, archiveHash: packed.archiveHash } });
   const local = await client.local();
   const { signal } = client;
-  for await (const { digest } of local.storeFiles(imageUpload(header, scanned.archive()), { signal })) return digest;
+  for await (const { digest } of local.storeFiles(imageUpload(header, packed.archive()), { signal })) return digest;
   throw unavailable("the daemon ended the upload without a result");
 }
 
@@ -74,7 +74,7 @@ async function replicate(client: OperationClient, request: ReplicateFilesRequest
   return result?.found === true;
 }
 
-function warningsOf({ path, scanned: { rootOnly, skipped } }: StoreFilesRequest): readonly WarningText[] {
+function warningsOf({ path, packed: { rootOnly, skipped } }: StoreFilesRequest): readonly WarningText[] {
   const warnings: WarningText[] = [];
   if (skipped.length > 0)
     warnings.push(

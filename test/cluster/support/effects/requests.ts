@@ -1,7 +1,7 @@
 // A well-formed request for each call that deployers may make, aimed at one owner's objects. They run in this order.
 
 import { Readable } from "node:stream";
-import type { ScannedFiles } from "../../../../deploy/client/operations/up/scan-files.ts";
+import type { PackedFiles } from "../../../../deploy/client/operations/up/pack-files.ts";
 import { writeTar } from "../../../../deploy/packaging/demo-image/tar-writer.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";
 import { ImageUploadHeader } from "../../../../proto/gen/local.ts";
@@ -22,7 +22,7 @@ export interface Target extends Owner {
   ) => { readonly id: string; readonly version: number; readonly snapshotId?: string };
   readonly registry: string;
   readonly imageDigest: string;
-  readonly files: ScannedFiles;
+  readonly files: PackedFiles;
   readonly filesDigest: string;
 }
 

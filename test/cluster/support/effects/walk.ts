@@ -1,7 +1,7 @@
 // Sends a deployer's requests, and compares the other owners' objects after each.
 
 import { mkdirSync } from "node:fs";
-import { scanFiles } from "../../../../deploy/client/operations/up/scan-files.ts";
+import { packFiles } from "../../../../deploy/client/operations/up/pack-files.ts";
 import { type BackupState, type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
 import type { RestoreTest } from "../../../../proto/gen/restore-tests.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
@@ -56,7 +56,7 @@ export async function walkEffects({ calls, client, lab, registry }: Walk): Promi
 async function targets(lab: TestLab, registry: string): Promise<(owner: Owner) => Promise<Target>> {
   const [local, options] = [lab.local("m2"), { signal: bound() }];
   mkdirSync(`${lab.scratch}/files`);
-  const files = await scanFiles(`${lab.scratch}/files`);
+  const files = await packFiles(`${lab.scratch}/files`);
   const [stored] = await Array.fromAsync(local.storeFiles(upload({ ...OWN, files }), options));
   const { image } = await local.inspectImage({ ref: IMAGE }, options);
   return async (owner) => {
