@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { DEMO } from "../cluster/support/network-probes.ts";
+import { untilPasses } from "../support/time/until-passes.ts";
 import { Load } from "./support/load.ts";
 import { assertOnlyIndexesRose, untilOldBehaviorIsListed } from "./support/migrated.ts";
 import { type Command, MixedLab } from "./support/mixed-lab.ts";
@@ -155,7 +156,13 @@ test("no call failed, by published port or by name", async (t) => {
 });
 
 test("doctor lists the services that keep an old behavior", async () => {
-  const { stdout } = await lab.tsswarm("m1", ["doctor", "--cluster"]);
+  // The check starts a process on every node. On a busy host that causes elections, which can interrupt it.
+  let stdout = "";
+  await untilPasses(async () => {
+    const ran = await lab.tsswarm("m1", ["doctor", "--cluster"]);
+    assert.equal(ran.stderr, "");
+    ({ stdout } = ran);
+  });
   assert.match(stdout, /service sized requests a size, but volume sized on m3 is still a plain directory/);
   assert.doesNotMatch(stdout, /file-not-kept/);
 });

@@ -37,6 +37,10 @@ interface Deps {
   readonly peers: Peers;
 }
 
+/** @internal These may list a repository, pull an image or wait for every node, so callers allow them over a minute. */
+export const SLOW_CALLS =
+  /backup|restore|recover|^((create|update|plan)Service|checkCluster|acceptRisk|networkDoctor|removeNetwork|startReboot)$/i;
+
 export function managerServices({ leadership, log, peers, store }: Deps): ManagerServices {
   const onRoles = (listener: () => void): (() => void) =>
     store.subscribe(({ events }) => {
@@ -49,8 +53,7 @@ export function managerServices({ leadership, log, peers, store }: Deps): Manage
     local: (leading) => leading.control,
     admit: (context) => checkOperator(store.view(), context),
     repeatable: [...CONTROL_READS, "replicateFiles"],
-    // These may list a repository.
-    slow: /backup|restore|recover|^(create|update|plan)Service$/i,
+    slow: SLOW_CALLS,
     checkPassed: (call, { addr, raftId }) => {
       const reported = log.members().find((member) => member.raftId === raftId)?.program;
       if (reported !== undefined) checkLeaderSupports(call, { ...reported, addr });

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { GroupLog, MemberView } from "../../../../../manager/persistence/replication/group-log.ts";
 import { leaderProxy } from "../../../../../manager/app/rpc/leader-proxy.ts";
+import { SLOW_CALLS } from "../../../../../manager/app/rpc/manager-services.ts";
 import { LeaderLocator } from "../../../../../manager/app/leader/locator.ts";
 import { noLeaderError } from "../../../../../manager/persistence/replication/no-leader.ts";
 import { type ManagerLink, Peers } from "../../../../../manager/mechanisms/peers/peers.ts";
@@ -144,7 +145,7 @@ function followerOf(client: object, clock: ManualClock, electionAfterMs = 1e9): 
     admit: () => undefined,
     onRoles: () => () => undefined,
     repeatable: [],
-    slow: /Backup/,
+    slow: SLOW_CALLS,
   });
 }
 
@@ -159,7 +160,10 @@ test("a write waits for the answer of a leader that stalled through an election"
 
 test("only a slow call may take over a minute when it is forwarded", async () => {
   const limitOf = (_request: unknown, { timeoutMs }: CallOptions): Promise<unknown> => Promise.resolve(timeoutMs);
-  const proxy = followerOf({ getService: limitOf, removeBackupDestination: limitOf }, new ManualClock());
+  const slow = ["checkCluster", "acceptRisk", "networkDoctor", "removeNetwork", "startReboot"] as const;
+  const names = ["getService", "removeBackupDestination", ...slow];
+  const proxy = followerOf(Object.fromEntries(names.map((name) => [name, limitOf])), new ManualClock());
+  for (const name of slow) assert.equal(await proxy[name]({} as never, LOCAL), 86_400_000, name);
   assert.equal(await proxy.getService({ ref: "web" }, LOCAL), 60_000);
   assert.equal(await proxy.removeBackupDestination({ ref: "disk" }, LOCAL), 86_400_000);
 });
