@@ -17,6 +17,8 @@ import type { AttachmentClient } from "../../proto/model/network/attachment-clie
 import { type ReservedPort, reservedPorts } from "../../proto/model/network/reserved-ports.ts";
 import type { NodeAddress } from "./path/data-path.ts";
 import { type Naming, chooseNaming, findNaming, withNames } from "./device/interface-names.ts";
+import { beginListing } from "./device/listed-route.ts";
+import { NamespaceClient } from "./mesh/namespace-client.ts";
 import type { DefaultBridge } from "./bridge/default-bridge.ts";
 import type { PortUser } from "./bridge/shared-ports.ts";
 import { NetworkDiagnostics, type DiagnosedNode } from "./path/diagnostics.ts";
@@ -27,7 +29,7 @@ import { ProtectionFile, mayChangeProtection } from "./table/protection-file.ts"
 import { TableFile } from "./table/table-file.ts";
 import { NetworkTableCopy } from "./table/table.ts";
 import { TableWaiters } from "./table/table-waiters.ts";
-import { addressesOf, isBridged, isForwarder, namespaceOf } from "./task-mode.ts";
+import { addressesOf, composeRoutingOf, isBridged, isForwarder, namespaceOf } from "./task-mode.ts";
 import type { KeyCopy } from "./tunnel/keys.ts";
 import type { WireguardTunnel } from "./tunnel/tunnel.ts";
 import { type WithdrawTask, Withdrawals } from "./withdrawals.ts";
@@ -244,6 +246,8 @@ export class ClusterNetworks {
         request,
         addressesOf(network, this.#table.networks, []),
       );
+    if (composeRoutingOf(network, this.#table.networks).listsRouteOnEth0 === true)
+      await beginListing(new NamespaceClient({ worker: bridge.worker, path: "" }), pid);
     const needsBridge = isBridged(network, this.#table.networks);
     const isIsolated = this.#table.nodes.get(this.#nodeId ?? "")?.networkIsolation === true;
     const naming = chooseNaming(network, this.#table, isIsolated);
@@ -449,7 +453,7 @@ export class ClusterNetworks {
       const { worker } = this.#options.bridge;
       const actual = naming === "as found" ? await findNaming(worker, { pid, attachments: unnamed }) : naming;
       const sandbox = { containerId, taskId, pid, attachments: withNames(unnamed, actual), dnsServers };
-      await this.#components.attach({ ...sandbox, ...(isForwarder(network) && { isForwarder: true }) }, signal);
+      await this.#components.attach({ ...sandbox, ...composeRoutingOf(network, this.#table.networks) }, signal);
     }, signal);
   }
 

@@ -33,6 +33,8 @@ export interface NetworkSandbox {
   readonly isStandalone?: true;
   /** Set if the traffic that it forwards must reach its networks' services too. */
   readonly isForwarder?: true;
+  /** Set if its programs expect the default route on eth0, although another interface leads outside. */
+  readonly listsRouteOnEth0?: true;
 }
 
 export interface AttachedNetwork {
@@ -59,8 +61,11 @@ export interface Resolver extends Names {
   readonly isLoading?: () => boolean;
   /** Like `find`, but only for the names of services and their tasks. */
   readonly findService?: Names["find"];
-  /** Resolves once the container's load-balancing rules for these virtual IPs are installed. */
-  lead(addresses: readonly string[]): Promise<void>;
+  /**
+   * Resolves once the container's load-balancing rules for these virtual IPs are installed. Returns the other addresses
+   * from which those services have just connected to it.
+   */
+  lead(addresses: readonly string[]): Promise<readonly string[]>;
 }
 
 /** The local end of the tunnel between nodes, from which probes can be sent. */

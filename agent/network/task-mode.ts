@@ -3,7 +3,7 @@
 import type { NetworkEntry } from "../../proto/gen/networks.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../proto/gen/specs.ts";
 import { HOST_DRIVER, NULL_DRIVER } from "../../proto/model/network/driver.ts";
-import { isInternalOnly } from "./component.ts";
+import { type NetworkSandbox, isInternalOnly } from "./component.ts";
 import { isMacvlan } from "./device/macvlan.ts";
 import type { NetworkRequest, Reservation, TaskNetworkState } from "./request.ts";
 
@@ -27,6 +27,17 @@ export function isBridged(request: NetworkRequest, known: Known): boolean {
 /** Whether the task may be a VPN server or another router that was written for Compose's bridge networks. */
 export function isForwarder({ hasDiscovery, managesNetwork }: NetworkRequest): boolean {
   return hasDiscovery === true && managesNetwork === true;
+}
+
+/** What the network components must do to make the task's routing look as it does under Compose. */
+export function composeRoutingOf(
+  request: NetworkRequest,
+  known: Known,
+): Pick<NetworkSandbox, "isForwarder" | "listsRouteOnEth0"> {
+  if (isForwarder(request)) return { isForwarder: true };
+  // A physical network has a real router.
+  const isRouterless = isBridged(request, known) && !entriesOf(request, known).some(isMacvlan);
+  return request.hasDiscovery === true && request.networks.length > 0 && isRouterless ? { listsRouteOnEth0: true } : {};
 }
 
 /** `bridged` holds the container's addresses on the default bridge. */

@@ -8,6 +8,7 @@ import type { ReservedPort } from "../../proto/model/network/reserved-ports.ts";
 import { hostDnsServers } from "../container/host-files.ts";
 import { TrafficMeter } from "../stats/traffic-meter.ts";
 import { DefaultBridge } from "../network/bridge/default-bridge.ts";
+import { DefaultRoutes } from "../network/device/default-routes.ts";
 import { Macvlans } from "../network/device/macvlan.ts";
 import { DirectNetworks } from "../network/direct/direct.ts";
 import { LocalNetworks } from "../network/local/local-networks.ts";
@@ -85,7 +86,7 @@ export function createNetworks(options: SubsystemOptions): NetworkComponents {
       const { worker } = bridge;
       const source = new SourceAddress({ ...networkOptions, nodeId: id });
       const dataPath = { addr: dataPathAddr, port: dataPathPort, mtu: ETHERNET_MTU, source };
-      const services = new VirtualAddresses({ worker, nodeId: id });
+      const services = new VirtualAddresses({ clock, worker, nodeId: id });
       const lead: VirtualAddresses["lead"] = (containerId, addresses) => services.lead(containerId, addresses);
       return [
         new Isolation({ worker, nodeId: id, bridgeSubnets: bridge.subnets() }),
@@ -106,6 +107,7 @@ export function createNetworks(options: SubsystemOptions): NetworkComponents {
           shared: bridge.shared,
           ownPorts: ownPorts(),
         }),
+        new DefaultRoutes(worker),
       ];
     },
   });

@@ -7,7 +7,16 @@ import { ipBytes, ipText } from "../../proto/base/ip.ts";
 const RTM = { NEWROUTE: 24, DELROUTE: 25, GETROUTE: 26, NEWRULE: 32, DELRULE: 33, GETRULE: 34 } as const;
 const RTA = { DST: 1, OIF: 4, GATEWAY: 5, PRIORITY: 6, PREFSRC: 7, METRICS: 8, TABLE: 15 } as const;
 const METRIC_MTU = 2;
-const FRA = { DST: 1, SRC: 2, PRIORITY: 6, FWMARK: 10, TABLE: 15, FWMASK: 16, PROTOCOL: 21 } as const;
+const FRA = {
+  DST: 1,
+  SRC: 2,
+  PRIORITY: 6,
+  FWMARK: 10,
+  SUPPRESS_PREFIXLEN: 14,
+  TABLE: 15,
+  FWMASK: 16,
+  PROTOCOL: 21,
+} as const;
 const ROUTE_TYPE = { unicast: 1, local: 2, unreachable: 7 } as const;
 const RULE_TO_TABLE = 1;
 const FLAG_ONLINK = 4;
@@ -160,6 +169,8 @@ export interface Rule extends Protection {
   readonly from?: string;
   /** Matches this destination subnet (CIDR). */
   readonly to?: string;
+  /** Goes on to the next rule if the table has only a default route for the packet. */
+  readonly skipsDefaultRoute?: boolean;
 }
 
 /** Fails if the rule exists. */
@@ -181,6 +192,7 @@ function ruleBody(rule: Rule): Pick<NetlinkMessage, "header" | "attributes"> {
     [FRA.PRIORITY, rule.priority],
     [FRA.FWMARK, rule.mark],
     [FRA.FWMASK, rule.markMask],
+    [FRA.SUPPRESS_PREFIXLEN, rule.skipsDefaultRoute === true ? 0 : undefined],
     [FRA.TABLE, rule.table],
     [FRA.PROTOCOL, rule.isProtected === true ? Buffer.from([PROTOCOL_KERNEL]) : undefined],
   ];

@@ -42,6 +42,9 @@ services:
     ports: ["8051:80"]
     deploy: { placement: { constraints: [node.hostname==w1] } }
   tunnel: { <<: *base, cap_add: [NET_ADMIN] }
+  pair: { <<: *base, deploy: { replicas: 2 } }
+  guarded: { <<: *base }
+  guard: { <<: *base, cap_add: [NET_ADMIN], network_mode: "service:guarded", entrypoint: [sleep, "100000"] }
 networks:
   default: { driver: bridge, ipam: { config: [{ subnet: 10.213.7.0/24 }] } }`,
 });
@@ -66,6 +69,16 @@ async function assertPorts(): Promise<void> {
       for (const port of [8080, 8081, 8082])
         if ((await lab.http(node, `http://${host}:${port}/`)) !== undefined) open.push(`${node} ${host}:${port}`);
   assert.deepEqual(open, [`m1 ${W1}:8082`, "w1 127.0.0.1:8082", "w1 127.0.0.2:8080", "w1 [::1]:8081", `w1 ${W1}:8082`]);
+}
+
+/** `broker` leaves through the ingress network, and `web` and `pair` through the node's bridge. */
+async function assertRoutes(): Promise<void> {
+  for (const service of ["broker", "web", "pair"]) {
+    const routes = await project.exec(service, "ip route");
+    assert.deepEqual(routes.match(/(?<=^default .*dev )\S+/gm), ["eth0"], routes);
+    assert.match(await project.exec(service, "ip address show eth0"), /inet 10\.213\.7\./);
+    assert.match(await project.exec(service, `wget -qO- http://${W1}:8051/`), /^client: /m);
+  }
 }
 
 // It succeeds only if the health checks reach their own service and each other.
@@ -99,10 +112,24 @@ test("a service's names resolve to the address that its connections come from", 
   }
 });
 
+test("a server that resolves its allow-list after accepting finds each replica's first connection", async () => {
+  const callerOf = async (slot: number): Promise<string | undefined> =>
+    /^client: (.*):/m.exec(await lab.run("exec", `mail_pair.${slot}`, "wget", "-qO-", "http://web/"))?.[1];
+  const first = await callerOf(1);
+  const [virtual, ...others] = (await project.exec("web", "nslookup -type=a pair.")).match(/10\.213\.7\.\d+/g) ?? [];
+  assert.deepEqual(others, [first]);
+  assert.deepEqual([await callerOf(1), await callerOf(2)], [virtual, virtual]);
+});
+
+test("the default route is on eth0, and leads outside", async () => {
+  await assertRoutes();
+  assert.doesNotMatch(await project.exec("guard", "ip route show 0.0.0.0/0; ip rule"), /eth0|lookup 102/);
+  assert.match(await project.exec("guard", `wget -qO- http://${lab.address("m1")}:9092/`), /broker/);
+});
+
 test("the clients of a VPN server that masquerades on eth0 reach other hosts and the services", async () => {
   for (const service of ["vpn", "tunnel"])
     assert.match(await project.exec(service, "ip route"), /^default .*dev eth0/m);
-  assert.match(await project.exec("broker", "ip address show eth0"), /inet 10\.213\.7\./);
   const [vpn] = await lab.untilRunning("mail_vpn", 1);
   const broker = /10\.213\.7\.\d+/.exec(await project.exec("web", "nslookup -type=a broker."))?.[0];
   const pid = vpn?.status.container?.pid;
@@ -145,12 +172,15 @@ test("a port is open on its address and nowhere else", async () => {
 
 test("a daemon restart and an update through Docker's API keep the addresses", async () => {
   const interfaces = await project.exec("vpn", "ip -o link | grep eth[0-9]");
+  await lab.kill("m1");
+  await lab.start("m1");
   await lab.kill("w1");
   assert.ok(await lab.http("w1", "http://127.0.0.2:8080/"));
   await lab.start("w1");
   await untilPasses(assertPorts);
   await untilPasses(async () => assert.match(await project.exec("vpn", "nslookup -type=a web."), /10\.213\.7\.2/));
   assert.equal(await project.exec("vpn", "ip -o link | grep eth[0-9]"), interfaces);
+  await assertRoutes();
   const api = async (path: string, ...flags: string[]): Promise<string> => {
     const socket = `${dirname(labNodePaths(lab.lab.name, "m1").socket)}/docker.sock`;
     const ran = await lab.on("m1", [

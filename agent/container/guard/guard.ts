@@ -13,6 +13,7 @@ import { NamespaceClient } from "../../network/mesh/namespace-client.ts";
 import type { NetworkAttachRequest } from "../../network/request.ts";
 import { dropTable } from "../../network/rule-helpers.ts";
 import { recordedAccess } from "./exceptions.ts";
+import { endListing } from "../../network/device/listed-route.ts";
 import { isFiltered } from "../../network/guard/source-filter.ts";
 import { SOURCE_TABLE, metadataBlockMessages, ownAddressMessages } from "../../network/guard/source-rules.ts";
 
@@ -117,6 +118,7 @@ export class NetworkGuard {
       this.#noteManaged(pid);
       // It may have joined another container's namespace, as a VPN's sidecar does.
       if (await isFiltered(this.#space, pid)) await this.#space.nft({ pid }, dropTable(SOURCE_TABLE));
+      await endListing(this.#space, pid);
       return;
     }
     if (network.isSidecar === true || network.standalone?.mode.startsWith("container:") === true) return;

@@ -64,6 +64,16 @@ export function answer(query: DecodedPacket, names: Names, turn: number): Packet
   );
 }
 
+/** Appends tasks' addresses of the answer's family. The virtual IP stays first, because most clients take that one. */
+export function withTasks(packet: Packet, addresses: readonly string[]): Packet {
+  const [first] = packet.answers ?? [];
+  if (first?.type !== "A" && first?.type !== "AAAA") return packet;
+  const added = addresses.filter(first.type === "A" ? isIPv4 : isIPv6).map((data) => ({ ...first, data }));
+  if (added.length === 0) return packet;
+  const all = [...(packet.answers ?? []), ...added].slice(0, ANSWERS_MAX);
+  return { ...packet, answers: all.map((each) => ({ ...each, ttl: TASK_TTL })) };
+}
+
 /**
  * Each record comes first once per round, and each round starts one further on. A client that always makes several
  * queries per connection therefore still reaches every address.

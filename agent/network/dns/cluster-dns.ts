@@ -20,7 +20,7 @@ export interface ClusterDnsOptions extends ResolversOptions {
    * Installs a container's load-balancing rules for these virtual IPs. If absent, the rules do not depend on DNS
    * queries.
    */
-  readonly lead?: (containerId: string, addresses: readonly string[]) => Promise<void>;
+  readonly lead?: (containerId: string, addresses: readonly string[]) => Promise<readonly string[]>;
 }
 
 export class ClusterDns implements NetworkComponent {
@@ -81,7 +81,7 @@ export class ClusterDns implements NetworkComponent {
       find: (name) => this.#index.find(this.#index.linkTarget(name, sandbox), networks, own, { taskId }),
       findService: (name) => this.#index.find(name, networks, own, { kinds: SERVICE_KINDS }),
       reverse: (address) => this.#index.reverse(address, networks),
-      lead: async (addresses) => this.#options.lead?.(containerId, addresses),
+      lead: async (addresses) => this.#options.lead?.(containerId, addresses) ?? [],
     };
   }
 }

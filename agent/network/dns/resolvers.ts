@@ -11,7 +11,7 @@ import type { Random } from "../../../proto/base/random.ts";
 import { type NetworkWorker, type OpenedSockets, nftables } from "../../../native/index.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
 import { deleteFlows } from "../flows/flow-table.ts";
-import { RCODE, answer, encoded, response } from "./answer.ts";
+import { RCODE, answer, encoded, response, withTasks } from "./answer.ts";
 import { type QueryOrigin, Forwarder } from "./forwarder.ts";
 import { DNS_ADDRESS, type DnsPorts, DNS_TABLE, dnsRuleMessages, hasRules, udpPortOf } from "./rules.ts";
 import type { DnsHandover } from "./handover.ts";
@@ -192,8 +192,8 @@ export class Resolvers {
       const own = answer(query, names, from.turns.next(question));
       if (own === undefined) return await this.#forward(bytes, { ...from, query });
       const record = names.find(question.name);
-      if (record?.lasting === true) await names.lead(record.addresses);
-      return encoded(own, { query, udp: from.udp });
+      const callers = record?.lasting === true ? await names.lead(record.addresses) : [];
+      return encoded(withTasks(own, callers), { query, udp: from.udp });
     } catch (error) {
       this.#options.logger.debug("failed to answer a container's DNS query", { error: errorText(error) });
       return encode(response(query, RCODE.SERVER_FAILURE));

@@ -54,7 +54,7 @@ async function loadClusterNames(
   table.take(saved);
   const names = new ClusterDns({ ...options, nodeId });
   await names.start(table);
-  const services = new VirtualAddresses({ worker, nodeId, isStandIn: true });
+  const services = new VirtualAddresses({ clock, worker, nodeId, isStandIn: true });
   return (sandbox) => {
     let attached: Promise<void> | undefined;
     // A container gets the rules for a virtual IP when it first resolves the name, so the answer alone would be useless.
@@ -63,10 +63,13 @@ async function loadClusterNames(
       await (attached ??= services.attach(sandbox, table, signal));
       await services.lead(sandbox.containerId, addresses);
     };
-    const lead = (addresses: readonly string[]): Promise<void> =>
-      withDeadline({ clock, ms: RULES_MS_MAX, what: "installing virtual IP rules" }, (soon) =>
+    // The stand-in reads no packet queue, so it knows of no callers.
+    const lead = async (addresses: readonly string[]): Promise<readonly string[]> => {
+      await withDeadline({ clock, ms: RULES_MS_MAX, what: "installing virtual IP rules" }, (soon) =>
         abortable(install(addresses), soon),
       ).catch((error: unknown) => logger.debug("answering without rules", { error: errorText(error) }));
+      return [];
+    };
     return { ...names.resolver(sandbox), lead };
   };
 }

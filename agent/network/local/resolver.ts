@@ -36,6 +36,6 @@ export function standaloneResolver(
       findOn(linking(name), name) ?? cluster()?.findService?.(name) ?? findOn(local, name) ?? cluster()?.find(name),
     reverse: (address) =>
       local.flatMap((each) => members.reverse(address, each) ?? [])[0] ?? cluster()?.reverse(address),
-    lead: async (addresses) => cluster()?.lead(addresses),
+    lead: async (addresses) => cluster()?.lead(addresses) ?? [],
   };
 }

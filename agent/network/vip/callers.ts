@@ -35,7 +35,7 @@ const CHAIN = "callers";
 
 /**
  * A receiver may have to tell several replicas apart, as a coordinator does its workers. So they share the virtual IP
- * only for a receiver that has resolved their name.
+ * only for a receiver that has resolved their name. early-callers.ts covers the connections before that.
  */
 export function wantedCallers({ groups, known, meaningOf }: Receiver, written: Callers): Callers {
   // Deleting an element blocks the network thread, and a slot's next task often gets the same address.

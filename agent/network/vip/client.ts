@@ -1,12 +1,14 @@
 // Maintains one container's rules for the addresses that it uses. Rules are added on demand and then kept up to date,
 // so its namespace holds nothing for the thousands of other addresses on its networks.
 
+import type { Clock } from "../../../proto/base/clock.ts";
 import { ipText } from "../../../proto/base/ip.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
 import type { AddressTarget, CallerGroup } from "../direct/address-directory.ts";
 import { dropTable } from "../rule-helpers.ts";
 import { CALLER_MAPS, type Callers, callerChangeMessages, wantedCallers } from "./callers.ts";
+import { EarlyCallers } from "./early-callers.ts";
 import { deadConnections, staleFlows } from "./flows.ts";
 import {
   type VipChange,
@@ -26,6 +28,7 @@ const NEVER = new AbortController().signal;
 
 export interface VipClientOptions {
   readonly space: VipNamespace;
+  readonly clock: Clock;
   /** The round-robin offset of this container's first connection to a service. */
   readonly turn: number;
   /** Returns the current target of an address on its networks. */
@@ -46,6 +49,7 @@ export class VipClient {
   readonly #met = new Set<string>();
   /** The callers that were written to the namespace. */
   #callers: Callers = new Map();
+  readonly #early: EarlyCallers;
   /** Serializes changes. */
   readonly #turn = new Semaphore(1);
   /** Set while changes already recorded in `#known` are being written to the kernel. */
@@ -56,6 +60,7 @@ export class VipClient {
 
   constructor(options: VipClientOptions) {
     this.#options = options;
+    this.#early = new EarlyCallers(options.clock);
   }
 
   get addresses(): Iterable<string> {
@@ -90,7 +95,19 @@ export class VipClient {
   /** Records an incoming connection from a task. The kernel has already added it to its set. */
   heard(address: string): void {
     const meaning = this.#options.meaningOf(address);
-    if (meaning?.kind === "task" && !this.#known.has(address)) this.#note(address, meaning);
+    if (meaning?.kind !== "task") return;
+    if (!this.#known.has(address)) this.#note(address, meaning);
+    if (this.#isWriting || !this.#callers.has(address)) this.#early.add(address);
+  }
+
+  /** The replicas behind these virtual IPs that have just connected, before their sources were translated. */
+  earlyCallersOf(addresses: readonly string[]): readonly string[] {
+    const { recent } = this.#early;
+    if (recent.size === 0) return [];
+    const groups = this.#options
+      .callerGroups()
+      .filter(({ isSingle, virtual }) => !isSingle && addresses.includes(virtual));
+    return groups.flatMap(({ tasks }) => tasks.filter((task) => recent.has(task)));
   }
 
   /** Resolves once the namespace has the current targets of these addresses. */

@@ -3,6 +3,7 @@
 // affects only the containers that use it.
 
 import { type NetworkWorker, PacketListener, type QueuedPacket, statements } from "../../../native/index.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
 import { hasErrno, unavailable } from "../../../proto/base/errors.ts";
 import { covers, parseAddress, parseCidr, stripPrefixLength } from "../../../proto/base/ip.ts";
 import { isDirectEntry } from "../direct/plan.ts";
@@ -17,6 +18,7 @@ import type { VipClient } from "./client.ts";
 import { VipNamespace } from "./namespace.ts";
 
 export interface VirtualAddressesOptions {
+  readonly clock: Clock;
   readonly worker: NetworkWorker;
   readonly nodeId: string;
   /** Whether the kernel supports packet queues. Detected if absent. */
@@ -97,9 +99,11 @@ export class VirtualAddresses implements NetworkComponent {
     await this.#follow(table, changes);
   }
 
-  /** Resolves once the container's packets to these addresses are routed correctly. */
-  async lead(containerId: string, addresses: readonly string[]): Promise<void> {
-    await this.#containers.get(containerId)?.client.learn(addresses);
+  /** As in Resolver. */
+  async lead(containerId: string, addresses: readonly string[]): Promise<readonly string[]> {
+    const client = this.#containers.get(containerId)?.client;
+    await client?.learn(addresses);
+    return client?.earlyCallersOf(addresses) ?? [];
   }
 
   async repair(_table: NetworkTable, signal: AbortSignal): Promise<readonly string[]> {
@@ -122,6 +126,7 @@ export class VirtualAddresses implements NetworkComponent {
     const space = new VipNamespace({ worker: this.#options.worker, pid: wiring.pid });
     const client: VipClient = new Client({
       space,
+      clock: this.#options.clock,
       turn: turnOf(wiring.containerId),
       meaningOf: (address) => this.#meaningFor(wiring.attachments, address),
       callerGroups: () => this.#callersFor(wiring.attachments),

@@ -46,7 +46,7 @@ answerCalls({
       new Overlay({ worker, dir, nodeId, dataPath, ...(nodeId === "n2" ? { hasMacvlan: false } : {}) }),
       new DirectNetworks({ worker, nodeId, dataPath }),
       new Macvlans({ worker }),
-      new VirtualAddresses({ worker, nodeId, ...(nodeId === "n2" ? { hasQueue: false } : {}) }),
+      new VirtualAddresses({ clock: systemClock, worker, nodeId, ...(nodeId === "n2" ? { hasQueue: false } : {}) }),
     ];
     for (const part of parts) await part.start(tableOf(rows), bound());
     return tunnel?.support({ advertised: addr, dataPathAddr: addr });
