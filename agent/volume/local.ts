@@ -229,6 +229,11 @@ export class LocalVolumes {
     return this.#users.of(name).some(({ changes = [], hasEnded }) => !hasEnded && changes.includes(atMs));
   }
 
+  /** The name of a container that runs on the volume, and that no deploy stops. */
+  unmanagedUserOf(name: string): string | undefined {
+    return this.#users.unmanaged(name)?.task;
+  }
+
   /** Runs `use` under the volume's lock. Throws NotFound, or FailedPrecondition unless the copy is the current one. */
   withDirectory<T>(name: string, use: (directory: Directory) => Promise<T>, signal: AbortSignal): Promise<T> {
     const run = (): Promise<T> => {
