@@ -13,6 +13,7 @@ import {
   StepState,
   stepTitle,
 } from "../../../../proto/model/service/stack.ts";
+import { isGlobal } from "../../../../proto/model/service/mode.ts";
 import { awaitsScaleDown } from "../../../../proto/model/routes/scale-down.ts";
 import { isPaused, isRollback, isUpdateInProgress, stopNote } from "../../../../proto/model/service/update-plan.ts";
 import { compose, quoted } from "../../../../proto/model/note.ts";
@@ -128,6 +129,9 @@ function watch(turn: Turn, step: NormalizedStep, created: Created): Verdict {
     updateStep(turn, step, { state: StepState.STARTED, message: reason });
     return { kind: "waiting", reason: reason === undefined ? count : compose(count, "; ", reason), taskId };
   }
+  // Only a task that the deployment starts renews a volume, and a global service may have lost its nodes since the plan.
+  if (standing.wanted === 0 && isGlobal(service.spec) && service.spec.task.volumeRenewal === turn.deployment.id)
+    return { kind: "waiting", reason: compose("no node can run it, so its anonymous volumes cannot be renewed") };
   const message = standing.warning === undefined ? count : compose(count, "; ", quoted(labeled(standing.warning)));
   updateStep(turn, step, { state: StepState.DONE, message });
   const isWatched = standing.steadyAtMs > turn.now || isResumed || isUpdateInProgress(service.updateStatus);

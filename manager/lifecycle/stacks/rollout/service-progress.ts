@@ -124,7 +124,7 @@ export function countText({ ready, wanted, completed }: ServiceProgress, { spec 
 }
 
 /** Nodes in state UNKNOWN count, because all nodes are briefly unknown after an election. */
-function nodesFor(tx: ReadTx, { spec }: NormalizedService): ReadonlySet<string> {
+export function nodesFor(tx: ReadTx, { spec }: Pick<NormalizedService, "spec">): ReadonlySet<string> {
   const nodes = tx.nodes
     .all()
     .filter((node) => !isDown(node) && hasRegistered(node))

@@ -1,14 +1,39 @@
 // `up --renew-anon-volumes` asks first, applies to one deploy, and is undone only by that deploy's rollback.
 
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
+import { NodeSpec_Availability as Availability } from "../../../../../proto/gen/specs.ts";
+import { VolumeCopy } from "../../../../../proto/gen/volumes.ts";
 import type { NormalizedTask } from "../../../../../proto/model/objects.ts";
+import { hasEnded, withMeta } from "../../../../../proto/model/service/stack.ts";
+import { reportAnonymousVolumes } from "../../../../support/clusters/anonymous-volumes.ts";
 import { BoundProject } from "./support/bound-project.ts";
 
 const SERVICES = { web: ["/app/node_modules"], plain: {} };
+const NODES = ["n1", "n2", "n3"];
 
 function taskOf({ cluster }: BoundProject, key: string): NormalizedTask {
   return cluster.fake.running(cluster.service(`shop_${key}`).id)[0] ?? assert.fail(`${key} is not running`);
+}
+
+async function globalProject(t: TestContext): Promise<BoundProject> {
+  const project = new BoundProject(t, { web: { volumes: SERVICES.web, deploy: { mode: "global" } } });
+  await project.up();
+  const { fake } = project.cluster;
+  reportAnonymousVolumes(fake, "/app/node_modules");
+  const { source } = project.mountsOf("web")[0] ?? assert.fail();
+  for (const nodeId of NODES) {
+    const copy = VolumeCopy.create({
+      id: nodeId,
+      name: source.replace("{{.Task.Slot}}", nodeId),
+      nodeId,
+      stack: "shop",
+      hasData: true,
+      reported: true,
+    });
+    fake.commit((tx) => tx.volumes.create(withMeta(copy)));
+  }
+  return project;
 }
 
 test("it asks, replaces only the tasks with anonymous volumes, and a later up changes nothing", async (t) => {
@@ -83,4 +108,45 @@ test("it is rejected for a service that gets no task", async (t) => {
   const { code, err } = await project.tryUp("-V", "-y");
   assert.equal(code, 1);
   assert.match(err, /shop_web.* starts no task/);
+});
+
+test("it is rejected for a global service until every node with its data can run it", async (t) => {
+  const project = await globalProject(t);
+  const { fake } = project.cluster;
+  for (const id of NODES) fake.setAvailability(id, Availability.PAUSE);
+  for (const [id, reason] of [
+    ["n1", /shop_web starts no task in this deploy.*make a node/],
+    ["n2", /shop_web starts no task on node \S*[23]/],
+    ["n3", /shop_web starts no task on node \S*3/],
+  ] as const) {
+    const { code, err } = await project.tryUp("-V", "-y");
+    assert.equal(code, 1);
+    assert.match(err, reason);
+    fake.setAvailability(id, Availability.ACTIVE);
+  }
+  await project.up("-V", "-y");
+  assert.equal(taskOf(project, "web").renewsVolumes, true);
+});
+
+test("it fails if a global service loses its nodes after the plan", async (t) => {
+  const project = await globalProject(t);
+  const { client, fake } = project.cluster;
+  project.control = {
+    async *deployStack(...args) {
+      const pages = await Array.fromAsync(client.deployStack(...args));
+      if (!fake.view.deployments.all().every(hasEnded))
+        for (const id of NODES) fake.setAvailability(id, Availability.DRAIN, { force: true });
+      yield* pages;
+    },
+  };
+  const { code, err } = await project.tryUp("-V", "-y");
+  assert.equal(code, 1);
+  assert.match(err, /shop_web: no node can run it, so its anonymous volumes cannot be renewed/);
+});
+
+test("after down, it renews the volumes that a global service left", async (t) => {
+  const project = await globalProject(t);
+  await project.down();
+  await project.up("-V", "-y");
+  assert.equal(taskOf(project, "web").renewsVolumes, true);
 });
