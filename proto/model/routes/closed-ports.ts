@@ -27,11 +27,7 @@ export function servesOpenPorts(task: Pick<Task, "ports" | "routeTargets" | "sta
   const closed = task.status?.closedPorts;
   if (closed === undefined || closed.ports.length >= LISTED_PORTS_MAX || !awaitsPorts(task)) return false;
   if (task.ports.some(({ targetPort }) => closed.ports.includes(targetPort))) return false;
-  return listensBeyondLoopback(closed);
-}
-
-export function listensBeyondLoopback({ listeners }: ClosedPorts): boolean {
-  return listeners.some(({ address }) => !address.startsWith("127.") && address !== "::1");
+  return closed.listeners.some(({ address }) => !address.startsWith("127.") && address !== "::1");
 }
 
 /** A task without a health check counts as healthy. */

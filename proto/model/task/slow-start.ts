@@ -3,7 +3,6 @@
 
 import { ContainerStatus_Health } from "../../gen/objects.ts";
 import type { NormalizedTask } from "../objects.ts";
-import { listensBeyondLoopback } from "../routes/closed-ports.ts";
 import { STACK_LABEL } from "../service/stack.ts";
 import { UPDATE_CAUSE } from "../service/update-plan.ts";
 import { TaskState, wantsToRun } from "./state.ts";
@@ -19,8 +18,8 @@ export function mayBeMigrating({ desiredState, hasExclusiveData, status }: Norma
   // A healthy program that listens on other ports has finished starting, so its route is wrong.
   if (health === HEALTHY) return (closedPorts?.listeners.length ?? 0) === 0;
   if (health !== NONE) return true;
-  // Without a health check, a listener on loopback proves nothing, because databases use one while they migrate.
-  return closedPorts === undefined ? isSlowToStart(status) : !listensBeyondLoopback(closedPorts);
+  // Without a health check, other listeners prove nothing: a program may serve metrics or loopback while it migrates.
+  return closedPorts !== undefined || isSlowToStart(status);
 }
 
 /** Why the task is left running, and what the user can do. Viewers see it. */

@@ -8,7 +8,14 @@ import { follow } from "../../follow.ts";
 import { because, isReason } from "../../../../proto/base/reason.ts";
 import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import type { Deployment, DeploymentProgress, DeploymentStep } from "../../../../proto/gen/stacks.ts";
-import { Action, DeploymentState, StepKind, hasEnded } from "../../../../proto/model/service/stack.ts";
+import {
+  Action,
+  DeploymentState,
+  StepKind,
+  StepState,
+  hasEnded,
+  stepTitle,
+} from "../../../../proto/model/service/stack.ts";
 import { withBackupAges } from "../../../../proto/model/volume/backup-age.ts";
 import { type RouteProgress, untilServed } from "../route/wait.ts";
 import { reportClosedPorts } from "../service/closed-ports.ts";
@@ -82,7 +89,7 @@ export async function followDeployment(
   const { changed, deployment, steps, warnings } = result;
   if (deployment.state !== DeploymentState.COMPLETE) {
     await reportOutput(client, deployment.failedTaskId, onProgress);
-    if (!hasEnded(deployment)) throw slowStartError(deployment);
+    if (!hasEnded(deployment)) throw slowStartError(deployment, steps);
     throw deploymentError(client, deployment, { changed, warnings });
   }
   if (deployment.isRemoval && deployment.reason !== "")
@@ -127,12 +134,22 @@ export function deploymentError(
 }
 
 /** The managers end a deploy at its timeout or failure, unless that would interrupt a task that may be migrating. */
-function slowStartError({ reason, stack }: Deployment, timeoutMs?: number): SwarmError {
+function slowStartError(
+  { reason, stack }: Deployment,
+  steps: readonly DeploymentStep[],
+  timeoutMs?: number,
+): SwarmError {
   const when = timeoutMs === undefined ? "yet" : `after ${printDuration(timeoutMs)}`;
   const title = reason === "" ? "is not deployed" : `has failed (${reason}), and is not rolled back`;
+  // These name the closed ports and the failing dependencies, which waiting may never fix.
+  const details = steps
+    .filter(
+      ({ message, state, why }) => (state === StepState.STARTED && message !== "") || isReason(why, "rollback-held"),
+    )
+    .map((step) => `\n${stepTitle(step)}: ${step.message}`);
   return preconditionError(
     `stack ${stack} ${title} ${when}: a task is still starting, and is left running because it may be migrating its data. ` +
-      `Keep waiting with "tsswarm stack wait ${stack}", or interrupt it and roll back with "tsswarm stack cancel ${stack}".`,
+      `Keep waiting with "tsswarm stack wait ${stack}", or interrupt it and roll back with "tsswarm stack cancel ${stack}".${details.join("")}`,
   );
 }
 
@@ -163,7 +180,8 @@ export async function watchSteps(
       if (deployment.state === DeploymentState.ROLLING_BACK && last?.state !== deployment.state)
         onProgress({ kind: "rolling-back", deployment });
       last = deployment;
-      if (timeoutMs > 0 && deployment.hasDefaultTimeout === true) throw slowStartError(deployment, timeoutMs);
+      if (timeoutMs > 0 && deployment.hasDefaultTimeout === true)
+        throw slowStartError(deployment, [...known.values()], timeoutMs);
       return isHeld ? resultOf(deployment) : undefined;
     });
   } catch (error) {

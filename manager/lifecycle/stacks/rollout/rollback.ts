@@ -46,7 +46,7 @@ export function advanceRollback(turn: Turn): void {
   const undoing = settleFiles(turn, { undo: true });
   const slow = slowStartsOf(turn.tx, turn.deployment);
   for (const each of slow) updateStep(turn, each.step, { message: heldRollbackNote(turn, each) });
-  const held = heldPositions(turn.steps(), slow);
+  const held = heldPositions(turn, slow);
   const isHeld = ({ kind, position }: NormalizedStep): boolean => kind === StepKind.SERVICE && held.has(position);
   for (const step of turn.steps()) if (!isHeld(step)) undoAtOnce(turn, step);
   const services = turn.steps().filter(({ kind }) => kind === StepKind.SERVICE);
@@ -60,7 +60,8 @@ export function advanceRollback(turn: Turn): void {
     removeCreated();
     if (!haveStopped(created)) return;
   }
-  if (!restoreInOrder(turn, services, held)) return;
+  const broken = new Set(slow.flatMap((each) => each.broken.map(({ position }) => position)));
+  if (!restoreInOrder(turn, services, { broken, held })) return;
   removeCreated();
   if (!haveStopped(services.filter(({ state }) => state !== StepState.SKIPPED))) return;
   if (!haveUndone(turn, undoing)) return;
@@ -111,12 +112,20 @@ function orFail(turn: Turn, step: NormalizedStep, action: () => void): void {
   if (message !== undefined) updateStep(turn, step, { state: StepState.FAILED, message });
 }
 
-/** Returns true when every service is restored or has failed to be. */
-function restoreInOrder(turn: Turn, services: readonly NormalizedStep[], held: ReadonlySet<number>): boolean {
+/**
+ * Returns true when every service is restored or has failed to be. A broken dependency of a slow start does not wait for
+ * the held steps, because they may be waiting for it.
+ */
+function restoreInOrder(
+  turn: Turn,
+  services: readonly NormalizedStep[],
+  { broken, held }: Readonly<Record<"broken" | "held", ReadonlySet<number>>>,
+): boolean {
   const back = new Set<number>();
   for (const step of services) {
     if (held.has(step.position)) continue;
-    if (!mayBegin(turn, step, back, ({ state }) => state >= StepState.UNDOING)) continue;
+    const passed = broken.has(step.position) ? back.union(held) : back;
+    if (!mayBegin(turn, step, passed, ({ state }) => state >= StepState.UNDOING)) continue;
     if (step.specBefore !== undefined && !isSettled(turn, step)) restore(turn, currentStep(turn, step));
     if (step.specBefore === undefined || isSettled(turn, step)) back.add(step.position);
   }

@@ -26,7 +26,7 @@ import type { ReachCheck } from "./reach-check.ts";
 import { hasStopped } from "./remove.ts";
 import { type Failure, type ServiceProgress, countText, serviceProgressOf } from "./service-progress.ts";
 import { type Turn, attempt, currentStep, resume, updateDeployment, updateStep } from "./turn.ts";
-import { mayExcuse } from "./slow-starts.ts";
+import { mayExcuse, overdueDependencies } from "./slow-starts.ts";
 import { hasStarted, mayBegin } from "./start-order.ts";
 import { checkUnchanged } from "./unchanged.ts";
 
@@ -63,8 +63,12 @@ export function advanceRollout(turn: Turn, reach: ReachCheck): void {
   if (failure !== undefined) fail(turn, failure);
   else if (isSteady && steps.every((step) => checkUnchanged(turn, currentStep(turn, step)))) {
     if (reach.passes(turn)) updateDeployment(turn, withDeploymentState(deployment, DeploymentState.REMOVING, now));
-  } else if (turn.isOverdue && late !== undefined)
-    fail(turn, { ...late, reason: compose(`not done after ${printDuration(deployment.timeoutMs)}: `, late.reason) });
+  } else if (late !== undefined) {
+    const broken = overdueDependencies(turn);
+    if (!turn.isOverdue && broken === "") return;
+    const reason = compose(`not done after ${printDuration(deployment.timeoutMs)}: `, late.reason, broken);
+    fail(turn, { ...late, reason });
+  }
 }
 
 /** Swarm stack files often omit dependencies, so a server is allowed to fail and restart while its database starts. */

@@ -12,6 +12,7 @@ import { systemClock } from "../../../../../proto/base/clock.ts";
 import { because } from "../../../../../proto/base/reason.ts";
 import { ContainerStatus, ContainerStatus_Health as Health, RouteTargets } from "../../../../../proto/gen/objects.ts";
 import type { NormalizedTask } from "../../../../../proto/model/objects.ts";
+import { closedPortsText } from "../../../../../proto/model/routes/closed-ports.ts";
 import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
 import { mayBeMigrating } from "../../../../../proto/model/task/slow-start.ts";
 import { TaskState, wantsToRun } from "../../../../../proto/model/task/state.ts";
@@ -31,7 +32,7 @@ class Project extends StackCluster {
   }
 
   async begin(services: string, { isUp = true, timeoutMs = 0 } = {}): Promise<void> {
-    await this.send(shop(`services: { ${services} }\nvolumes: { data: {} }`, { isUp }).spec, { timeoutMs });
+    await this.send(shop(`services: { ${services} }\nvolumes: { data: {}, files: {} }`, { isUp }).spec, { timeoutMs });
   }
 
   /** Returns the slow tasks, once their health checks have begun. */
@@ -170,12 +171,12 @@ for (const end of ["it is ready", "a user cancels"])
     assert.ok(others.every((task) => !wantsToRun(project.task(task).desiredState)));
   });
 
-test("a service command does not give up on closed ports, unless the task has started and listens elsewhere", async () => {
+test("a service command does not give up on closed ports, unless the task is healthy and listens elsewhere", async () => {
   const { project, task } = await upgrading();
   const service = project.service("shop_db");
   for (const [health, address, givesUp] of [
     [Health.NONE, "127.0.0.1", false],
-    [Health.NONE, "0.0.0.0", true],
+    [Health.NONE, "0.0.0.0", false],
     [Health.STARTING, "0.0.0.0", false],
     [Health.HEALTHY, "127.0.0.1", true],
     [Health.HEALTHY, "0.0.0.0", true],
@@ -190,15 +191,102 @@ test("a service command does not give up on closed ports, unless the task has st
   }
 });
 
-for (const image of ["crash:1", "sick:1"])
-  test(`a task whose dependency keeps failing (${image}) holds neither the deploy nor its rollback`, async () => {
+for (const isNew of [true, false])
+  test(`a deploy waits for ${isNew ? "a new" : "an updated"} task that listens only on another port, and names both`, async () => {
+    const project = new Project();
+    const rest = `${DB}, x-tsswarm: { routes: ["db.test:80"] }`;
+    if (!isNew) {
+      await project.begin(`db: { image: "db:1", ${DB} }`);
+      project.finish();
+    }
+    await project.begin(`db: { image: "slow:2", ${rest} }`, { timeoutMs: 100_000 });
+    const [task = assert.fail()] = project.untilSlow();
+    const closedPorts = { ports: [80], listeners: [{ address: "0.0.0.0", port: 9000 }] };
+    const container = ContainerStatus.create({ health: Health.NONE });
+    const error = closedPortsText(closedPorts);
+    const status = { ...task.status, closedPorts, container, error, why: because("closed-ports") };
+    project.fake.commit((tx) => tx.tasks.update({ ...project.task(task), status }));
+    project.wait(30);
+    assert.deepEqual([project.deployment.state, project.task(task).desiredState], [DEPLOYING, TaskState.RUNNING]);
+    const ports = /port 80 refuses .* 0\.0\.0\.0:9000; .*correct the route's port/;
+    assert.match(deploys.running(project.fake.view)[0]?.waiting ?? "", ports);
+    await assert.rejects(project.follow({ timeoutMs: 100_000 }), ports);
+    await project.cancel();
+    assert.equal(project.finish().state, ROLLED_BACK);
+  });
+
+for (const [image, end] of [
+  ["crash:1", "a user cancels"],
+  ["sick:1", "it is ready"],
+  ["sick:1", "it exits"],
+])
+  test(`a dependency that keeps failing (${image}) is removed, and the task runs until ${end}`, async () => {
     const project = new Project();
     await project.begin(`db: { image: "${image}" }, web: { image: "slow:1", ${DB}, depends_on: [db] }`);
-    project.untilSlow();
+    const [task = assert.fail()] = project.untilSlow();
+    const names = (): readonly string[] => project.fake.view.services.all().map(({ spec }) => spec.name);
     project.wait(9);
-    assert.deepEqual([project.deployment.state, project.fake.view.services.all()], [ROLLED_BACK, []]);
-    assert.match(project.deployment.reason, /^service shop_db: task/);
+    assert.deepEqual([project.deployment.state, names()], [ROLLING_BACK, ["shop_web"]]);
+    await assert.rejects(
+      project.follow({ leavesHeldRollback: true }),
+      /has failed \(service shop_db: .*stack cancel shop.*depends on service shop_db, which is rolled back/s,
+    );
+    project.wait(45);
+    assert.equal(project.task(task).desiredState, TaskState.RUNNING);
+    if (end === "a user cancels") await project.cancel();
+    else project.fake.report(project.task(task), end === "it exits" ? TaskState.FAILED : TaskState.RUNNING);
+    assert.deepEqual([project.finish().state, names()], [ROLLED_BACK, []]);
+    assert.match(project.deployment.reason, /service shop_db: task/);
   });
+
+/** Makes the running tasks of this image, and their successors, fail until the test ends. */
+function breakImage({ fake }: Project, image: string): void {
+  const { fate } = fake;
+  fake.fate = (task) =>
+    task.spec.container.image === image && wantsToRun(task.desiredState) && task.status.state === TaskState.RUNNING
+      ? TaskState.FAILED
+      : fate(task);
+}
+
+test("an updated dependency that keeps failing is restored, while the working one that it needs is held", async () => {
+  const { project, task } = await upgrading({
+    db: `${DB}, depends_on: [api]`,
+    before: 'cache: { image: "cache:1" }, api: { image: "api:1", depends_on: [cache] }',
+    after: 'cache: { image: "cache:2" }, api: { image: "api:2", depends_on: [cache] }',
+  });
+  breakImage(project, "api:2");
+  project.wait(45);
+  const images = (): readonly string[] => ["cache", "api", "db"].map((key) => project.image(key));
+  assert.deepEqual([project.deployment.state, ...images()], [ROLLING_BACK, "cache:2", "api:1", "slow:2"]);
+  assert.deepEqual([project.running()["shop_api"]?.length, project.task(task).desiredState], [1, TaskState.RUNNING]);
+  project.fake.report(project.task(task), TaskState.RUNNING);
+  assert.deepEqual([project.finish().state, ...images()], [ROLLED_BACK, "cache:1", "api:1", "db:1"]);
+});
+
+test("an unchanged dependency that keeps failing ends the deploy at its limit, and is named", async () => {
+  const api = 'api: { image: "api:1" }';
+  const { project, task } = await upgrading({ db: `${DB}, depends_on: [api]`, before: api, after: api });
+  breakImage(project, "api:1");
+  project.wait(15);
+  assert.deepEqual([project.deployment.state, project.task(task).desiredState], [ROLLING_BACK, TaskState.RUNNING]);
+  await assert.rejects(
+    project.follow({ leavesHeldRollback: true }),
+    /has failed \(not done after .*depends on service shop_api, which keeps failing\).*stack cancel shop/,
+  );
+});
+
+test("a failing dependency does not take back the data that it has handed to the task", async () => {
+  const project = new Project();
+  await project.begin(`old: { image: "old:1", ${DB} }`);
+  project.finish();
+  await project.begin(`old: { image: "old:2" }, db: { image: "slow:1", ${DB}, depends_on: [old] }`);
+  const [task = assert.fail()] = project.untilSlow();
+  breakImage(project, "old:2");
+  project.wait(45);
+  assert.deepEqual([project.deployment.state, project.task(task).desiredState], [ROLLING_BACK, TaskState.RUNNING]);
+  await project.cancel();
+  assert.deepEqual([project.finish().state, project.image("old")], [ROLLED_BACK, "old:1"]);
+});
 
 test("a service that keeps failing ends the deploy at its limit, and the command reports the held rollback", async () => {
   const project = new Project();
@@ -218,6 +306,15 @@ test("a service may keep failing for as long as its dependency is starting", asy
   const project = new Project();
   await project.begin(`db: { image: "slow:1", ${DB} }, web: { image: "crash:1", depends_on: [db] }`);
   project.untilSlow();
+  project.wait(30);
+  assert.equal(project.deployment.state, DEPLOYING);
+});
+
+test("a service between two slow starts may keep failing too", async () => {
+  const project = new Project();
+  const web = 'web: { image: "slow:1", volumes: ["files:/files"], depends_on: [api] }';
+  await project.begin(`db: { image: "slow:1", ${DB} }, api: { image: "crash:1", depends_on: [db] }, ${web}`);
+  assert.ok(project.untilSlow(2).every((task) => mayBeMigrating(project.task(task))));
   project.wait(30);
   assert.equal(project.deployment.state, DEPLOYING);
 });
