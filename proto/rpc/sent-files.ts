@@ -21,6 +21,14 @@ export interface LastSent {
 /** The answer to a query with edits: the names that a service has changed too. */
 export type Conflicts = readonly string[];
 
+/** Sent in place of edits to a node that lacks all or part of its list. It asks what the volume has, apart from these names. */
+export interface Survey {
+  readonly skipped: readonly string[];
+}
+
+/** The answer to a survey. It leaves out sockets and devices, which are never sent. */
+export type Present = readonly (readonly [name: string, isDirectory: boolean])[];
+
 /** Stored beside the files in a seed that changes a volume. */
 export interface SeedList {
   /** All that counts as sent afterwards. The seed lacks those that the checkout lacks. */
@@ -59,8 +67,10 @@ export async function unpackJson<T>(bytes: Uint8Array, isValid: (value: T) => bo
 }
 
 export function areEdits(edits: Edits): boolean {
-  const isEntry = ({ content, gid, mode, uid }: Entry): boolean =>
-    typeof content === "string" && [gid, mode, uid].every((each) => Number.isInteger(each) && each >= 0);
+  const isEntry = ({ content, gaps = [], gid, mode, uid }: Entry): boolean =>
+    typeof content === "string" &&
+    gaps.every(([name]) => isListName(name)) &&
+    [gid, mode, uid].every((each) => Number.isInteger(each) && each >= 0);
   return edits.every(([name, entry]) => isListName(name) && (entry === null ? name !== "/" : isEntry(entry)));
 }
 

@@ -10,6 +10,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { replicateHandler } from "../../agent/volume/btrfs/jobs.ts";
 import { LeaseGrantor } from "../../agent/volume/lease/grantor.ts";
+import { sentFiles, storeList } from "../../agent/volume/sent/lists.ts";
 import { spaceOf } from "../../agent/volume/btrfs/image.ts";
 import type { JobHandler } from "../../agent/volume/types.ts";
 import { type Clock, systemClock } from "../../proto/base/clock.ts";
@@ -55,6 +56,29 @@ test("a replica gets everything once, then changes, and nothing while the volume
   assert.ok((disk?.replicatedAtMs ?? 0) >= beforeMs);
   assert.deepEqual([await kinds(replica), replica.volumes.get(NAME).labels], [["received"], { app: "db" }]);
   await assert.rejects(replica.hold(), /only a replica/);
+});
+
+test("a replica and a moved copy get the list of a directory's files, and keep only the current one", async (t) => {
+  const [home, replica] = await pair(t);
+  const send = async (count: number) => {
+    const entry = () => ({ mode: 0o644, uid: 0, gid: 0, content: randomBytes(32).toString("base64url") });
+    const files = new Map(Array.from({ length: count }, (_, index) => [`/${index}`, entry()]));
+    const labels = await storeList(home.path, files);
+    await home.volumes.copies.locked(NAME, ({ save }) => save({ ...home.volumes.get(NAME), labels }), signal);
+    return files;
+  };
+  await send(1);
+  await replica.pull(home);
+  // It is larger than any other message, and arrives although the data has not changed.
+  const large = await send(60_000);
+  assert.equal(await replica.pull(home), 0);
+  await replica.activate(2);
+  assert.deepEqual(await sentFiles(replica.volumes.copies.find(NAME)), large);
+  assert.equal(readdirSync(replica.path).filter((name) => name.startsWith("image-files")).length, 1);
+  const [small, target] = [await send(2), await SizedNode.start(t)];
+  await target.copy(home, { final: true });
+  await target.activate(2, "move");
+  assert.deepEqual(await sentFiles(target.volumes.copies.find(NAME)), small);
 });
 
 test("a reported replica, a promotion and a kept snapshot survive a power failure", async (t) => {

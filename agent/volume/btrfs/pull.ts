@@ -4,6 +4,7 @@ import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { type Reason, because } from "../../../proto/base/reason.ts";
 import type { CopyWork, ReplicateWork } from "../../../proto/gen/volume-jobs.ts";
 import { kindOf } from "../backends.ts";
+import { dropOutdatedList, lacksList, unpackList } from "../carried-list.ts";
 import { isSpare, unrelatedText, whyNotReceivable } from "../copy-rules.ts";
 import { type VolumeRecord, copyOf } from "../record.ts";
 import type { JobRun, LockedVolume, StoredVolume } from "../types.ts";
@@ -84,7 +85,7 @@ async function intoReplica(transfer: Transfer, { returnsRoom }: { readonly retur
     const copy = { state: "replica", lineage, epoch, diverged, replicatedAtMs: requestedAtMs } as const;
     const save = (locked: LockedVolume): Promise<StoredVolume> =>
       locked.save({ ...checkTarget(transfer, locked).record, labels, options, copy });
-    await copies.locked(name, save, signal);
+    await dropOutdatedList(volume, (await copies.locked(name, save, signal)).record);
     await dropSuperseded(pool, signal);
     if (returnsRoom) await returnRoom(pool, optionsOf(hello).capacityBytes, signal);
     return bytes;
@@ -116,7 +117,9 @@ async function receiveInto(
     await pool.grow(capacityBytes, signal);
   const requestedAtMs = sized.deps.clock.now();
   const request = { epoch, requestedAtMs, capacityBytes, usedBytes: hello.usedBytes, progress: run.progress };
-  return { bytes: await receive(pool, wire, request, signal), requestedAtMs };
+  const needsList = await lacksList({ ...volume, record: { ...volume.record, labels: hello.labels } });
+  const storeList = needsList ? (packed: string) => unpackList(packed, volume) : undefined;
+  return { bytes: await receive(pool, wire, { ...request, storeList }, signal), requestedAtMs };
 }
 
 function isSpareOf(record: VolumeRecord, lineage: string): boolean {

@@ -17,6 +17,8 @@ export interface ReceiveRequest {
   readonly capacityBytes: number;
   /** What the source's file system uses. */
   readonly usedBytes: number;
+  /** Undefined unless the copy lacks its list of files. */
+  readonly storeList: ((packed: string) => Promise<void>) | undefined;
   readonly progress: (progress: { readonly doneBytes: number; readonly totalBytes: number }) => void;
 }
 
@@ -36,12 +38,13 @@ const shrinkableRounds = new WeakMap<Pool, number>();
 
 /** Returns the bytes received. Afterwards, the newest snapshot is the source's data as of the request. */
 export async function receive(pool: Pool, wire: Wire, request: ReceiveRequest, signal: AbortSignal): Promise<number> {
-  const { epoch, requestedAtMs, usedBytes } = request;
+  const { epoch, requestedAtMs, storeList, usedBytes } = request;
   const snapshots = await pool.snapshots();
   const parents = snapshots.filter(({ kind }) => kind !== "kept").slice(-OFFER_MAX);
   const newest = parents.findLast((each) => each.kind === "received" && each.epoch === epoch)?.uuid ?? "";
-  await wire.send({ uuids: parents.map(({ uuid }) => uuid), newest }, signal);
-  const { isIncremental, uuid } = await wire.plan(signal);
+  await wire.send({ uuids: parents.map(({ uuid }) => uuid), newest, needsList: storeList !== undefined }, signal);
+  const { isIncremental, list, uuid } = await wire.plan(signal);
+  if (list !== undefined) await storeList?.(list);
   if (uuid === newest) return 0;
   const isSecondCopy = !isIncremental && (snapshots.length > 0 || (await pool.hasLive()));
   await makeRoom(pool, { ...request, isSecondCopy }, signal);

@@ -20,6 +20,7 @@ export interface SendRequest {
   readonly intervalMs: number;
   /** Take a snapshot even if nothing seems to have changed. */
   readonly isFinal: boolean;
+  readonly packList: () => Promise<string | undefined>;
 }
 
 interface Choice {
@@ -54,6 +55,7 @@ export class Sender {
   /** Answers the peer's offer. */
   async send(wire: Wire, request: SendRequest, signal: AbortSignal): Promise<void> {
     const offer = await wire.offer(signal);
+    const list = offer.needsList === true ? await request.packList() : undefined;
     let uuids: readonly string[] | undefined;
     try {
       const choice = await this.#pool.editing.run(async () => {
@@ -64,7 +66,7 @@ export class Sender {
         return { parent, snapshot };
       }, signal);
       const { parent, snapshot } = choice;
-      await wire.send({ uuid: snapshot.uuid, isIncremental: parent !== undefined }, signal);
+      await wire.send({ uuid: snapshot.uuid, isIncremental: parent !== undefined, list }, signal);
       if (snapshot.uuid !== offer.newest) await this.#stream(wire, choice, signal);
     } finally {
       if (uuids !== undefined)

@@ -5,6 +5,7 @@ import { assert } from "../../../proto/base/assert.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
 import { kindOf } from "../backends.ts";
+import { packList } from "../carried-list.ts";
 import { checkSendable } from "../copy-rules.ts";
 import { type VolumeRecord, copyOf } from "../record.ts";
 import { spaceOf } from "./image.ts";
@@ -40,7 +41,8 @@ export async function serve(sized: SizedVolumes, job: VolumeJob, pipe: Duplex, s
     const { usedBytes } = await spaceOf(volume.path);
     const isReplicated = await sized.isReplicated(volume);
     await wire.send({ labels, options, lineage: copyOf(volume.record).lineage, usedBytes, isReplicated }, until);
-    await sender.send(wire, { peer, epoch, isFinal, intervalMs: replicate?.intervalMs ?? MOVE_GAP_MS }, until);
+    const intervalMs = replicate?.intervalMs ?? MOVE_GAP_MS;
+    await sender.send(wire, { peer, epoch, isFinal, intervalMs, packList: () => packList(volume) }, until);
   };
   await pool.use(send, AbortSignal.any([signal, sender.signal]));
 }

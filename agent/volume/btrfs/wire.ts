@@ -9,6 +9,7 @@ import { isStringRecord } from "../../../proto/base/json.ts";
 import type { Grant } from "../../../proto/model/volume/lease.ts";
 import { CAPACITY_BYTES_MAX, sizedOptions } from "../../../proto/model/volume/sized.ts";
 import { ANONYMOUS_LABEL } from "../../../proto/model/volume/volume.ts";
+import { LIST_BYTES_MAX } from "../../../proto/rpc/sent-files.ts";
 import type { Renewal } from "../lease/types.ts";
 import { UUID } from "./subvolumes.ts";
 
@@ -28,16 +29,21 @@ export interface Offer {
   readonly uuids: readonly string[];
   /** The one that it would promote, or empty. */
   readonly newest: string;
+  /** It lacks the list of files that the labels name. */
+  readonly needsList?: boolean;
 }
 
 export interface Plan {
   /** If it is the offer's `newest`, nothing has changed and no stream follows. */
   readonly uuid: string;
   readonly isIncremental: boolean;
+  /** From `packList`, if the offer needs it. */
+  readonly list?: string | undefined;
 }
 
 export const OFFER_MAX = 32;
 const MESSAGE_BYTES_MAX = 2 * 2 ** 20;
+const PLAN_BYTES_MAX = MESSAGE_BYTES_MAX + LIST_BYTES_MAX;
 /** Comparing two large snapshots can produce no output for a long time. */
 const IDLE_MS_MAX = 600_000;
 const NEWLINE = 10;
@@ -83,22 +89,22 @@ export class Wire {
   }
 
   async offer(signal: AbortSignal): Promise<Offer> {
-    const { newest, uuids } = await this.message(signal);
+    const { needsList, newest, uuids } = await this.message(signal);
     if (!Array.isArray(uuids) || uuids.length > OFFER_MAX || !uuids.every(isUuid)) throw malformed();
     if (newest !== "" && !isUuid(newest)) throw malformed();
-    return { uuids, newest };
+    return { uuids, newest, needsList: needsList === true };
   }
 
   async plan(signal: AbortSignal): Promise<Plan> {
-    const { isIncremental, uuid } = await this.message(signal);
+    const { isIncremental, list, uuid } = await this.message(signal, PLAN_BYTES_MAX);
     if (!isUuid(uuid)) throw malformed();
-    return { uuid, isIncremental: isIncremental === true };
+    return { uuid, isIncremental: isIncremental === true, ...(typeof list === "string" && { list }) };
   }
 
   /** Reads the next line, which the caller must validate. */
-  async message(signal: AbortSignal): Promise<Readonly<Record<string, unknown>>> {
+  async message(signal: AbortSignal, bytesMax: number = MESSAGE_BYTES_MAX): Promise<Readonly<Record<string, unknown>>> {
     const pieces: Buffer[] = [];
-    for (let bytes = 0; bytes <= MESSAGE_BYTES_MAX;) {
+    for (let bytes = 0; bytes <= bytesMax;) {
       const piece = await this.read(signal);
       if (piece === undefined) throw unavailable("the other node ended the transfer early");
       const end = piece.indexOf(NEWLINE);

@@ -37,7 +37,8 @@ export async function applyChange(directory: Directory, sent: Sent, signal: Abor
   if (blocker !== undefined) throw fail(`${blocker} uses it: try again when that has ended`);
   const { files, isPartial, replaced } = await listOfSeed(layer, signal);
   const after = new Map(files);
-  const before = (await sentFiles(volume)) ?? onlyRoot(after);
+  const known = await sentFiles(volume);
+  const before = known ?? onlyRoot(after);
   const source = { files: join(layer, FILES_ENTRY), replaced };
   const plan = await planChange({ data, before, after }, source, signal);
   if (plan.conflicts.length > 0)
@@ -45,7 +46,7 @@ export async function applyChange(directory: Directory, sent: Sent, signal: Abor
   const steps = await availableSteps(plan.steps, source);
   if (isPartial && steps.length < plan.steps.length) throw fail('it has missed earlier ones: run "tsswarm up" again');
   const content = volume.record.labels[SEED_LABEL] ?? "";
-  const journal = { atMs: change.atMs, steps, replaced, content, files: [...before] };
+  const journal = { atMs: change.atMs, steps, replaced, content, files: [...before], wasUnlisted: known === undefined };
   const outcome = { source: source.files, links: false, content: seed.files?.content ?? "", files: after };
   await commitChange(directory, { ...outcome, journal }, signal);
 }

@@ -6,11 +6,13 @@ import { isSwarmError, notFound } from "../../../proto/base/errors.ts";
 import type { StreamFrame } from "../../../proto/gen/streams.ts";
 import type { DirectoryQuery } from "../../../proto/gen/volumes.ts";
 import { DIRECTORY_LABEL, SEED_LABEL, changedAtOf } from "../../../proto/model/volume/directory.ts";
-import type { FileList } from "../../../proto/model/volume/file-list.ts";
+import { type FileList, isListName } from "../../../proto/model/volume/file-list.ts";
 import {
   type Conflicts,
   type Edits,
   type LastSent,
+  type Present,
+  type Survey,
   areEdits,
   packJson,
   unpackJson,
@@ -22,6 +24,7 @@ import { onlyRoot } from "./change.ts";
 import { type Directory, recover } from "./journal.ts";
 import { listOfSeed, sentFiles, storeList } from "./lists.ts";
 import { planEdits } from "./plan.ts";
+import { survey } from "./survey.ts";
 
 interface CompareDeps {
   readonly volumes: LocalVolumes;
@@ -41,7 +44,7 @@ export async function* answerQuery(
   const { volume: name } = query;
   if (!(DIRECTORY_LABEL in volumes.get(name).labels)) throw notFound(`volume ${name} is not a project's directory`);
   await volumes.withDirectory(name, recover, signal);
-  const answer = await (query.edits.length > 0 ? conflictsOf : lastSent)(deps, query, signal);
+  const answer = await (query.edits.length > 0 ? compare : lastSent)(deps, query, signal);
   const bytes = await packJson(answer);
   for (let at = 0; at < bytes.length; at += FRAME_BYTES)
     yield { frame: { $case: "stdout", value: bytes.subarray(at, at + FRAME_BYTES) } };
@@ -59,10 +62,17 @@ async function lastSent(deps: CompareDeps, query: DirectoryQuery, signal: AbortS
   };
 }
 
-async function conflictsOf({ volumes }: CompareDeps, query: DirectoryQuery, signal: AbortSignal): Promise<Conflicts> {
-  const edits = await unpackJson<Edits>(query.edits, areEdits);
+async function compare(
+  { volumes }: CompareDeps,
+  query: DirectoryQuery,
+  signal: AbortSignal,
+): Promise<Conflicts | Present> {
+  const question = await unpackJson<Edits | Survey>(query.edits, (value) =>
+    "skipped" in value ? value.skipped.every(isListName) : areEdits(value),
+  );
+  if ("skipped" in question) return survey(volumes.dirOf(query.volume), question, signal);
   const sent = await sentFiles(volumes.stored(volumes.get(query.volume)));
-  const after = withEdits(sent ?? new Map(), edits);
+  const after = withEdits(sent ?? new Map(), question);
   const change = { data: volumes.dirOf(query.volume), before: sent ?? onlyRoot(after), after };
   return (await planEdits(change, signal)).conflicts;
 }

@@ -30,13 +30,16 @@ export interface Journal extends Pick<SeedList, "replaced"> {
   /** What had been sent before. */
   readonly content: string;
   readonly files: Entries;
+  /** The volume had no list, so `files` has only the root. */
+  readonly wasUnlisted?: boolean;
 }
 
 interface Outcome {
   readonly source: string;
   readonly links: boolean;
   readonly content: string;
-  readonly files: FileList;
+  /** Undefined leaves the volume without a list. */
+  readonly files: FileList | undefined;
 }
 
 const [CHANGING, CHANGED, JOURNAL, SAVED] = ["changing", "changed", "journal.json", "saved"];
@@ -56,10 +59,10 @@ export async function commitChange(
     await writeAtomic(join(dir, JOURNAL), JSON.stringify(journal), { sync: true });
     await applySteps(journal.steps, { ...outcome, data }, signal);
     await syncFileSystem(data, signal);
-    const list = await storeList(path, outcome.files);
-    const labels = { ...record.labels, ...list, [SEED_LABEL]: outcome.content, [CHANGE_LABEL]: String(journal.atMs) };
+    const list = outcome.files === undefined ? {} : await storeList(path, outcome.files);
+    const { [LIST_LABEL]: digest, ...others } = record.labels;
+    const labels = { ...others, ...list, [SEED_LABEL]: outcome.content, [CHANGE_LABEL]: String(journal.atMs) };
     await catalog.save({ ...record, labels });
-    const digest = record.labels[LIST_LABEL];
     if (digest !== undefined && digest !== list[LIST_LABEL]) await rm(listPath({ path, digest }), { force: true });
   } finally {
     await recover(directory);

@@ -12,7 +12,7 @@ import { digestOf, readList, writeList } from "../image-files.ts";
 import type { StoredVolume } from "../types.ts";
 import { atName, entryAt, statAt, walk } from "./tree.ts";
 
-/** Returns undefined if the volume began empty, if 0.4.0 filled it, or if a failover left the list behind. */
+/** Returns undefined if the volume began empty, if 0.4.0 filled it, or if a transfer left the list behind. */
 export async function sentFiles({ path, record }: StoredVolume): Promise<FileList | undefined> {
   const digest = record.labels[LIST_LABEL];
   return digest === undefined ? undefined : readList({ path, digest });

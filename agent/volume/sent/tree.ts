@@ -145,6 +145,6 @@ function pathIn(dir: fs.FileHandle, name: string): Buffer {
   return Buffer.from(`${pathOf(dir)}/${name}`, "latin1");
 }
 
-function checkDepth(depth: number): void {
+export function checkDepth(depth: number): void {
   if (depth > DEPTH_MAX) throw exhausted(`directories are nested more than ${DEPTH_MAX} deep`);
 }

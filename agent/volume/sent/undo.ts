@@ -42,7 +42,8 @@ export async function undoChange(directory: Directory, { atMs }: FilesChange, si
   ]);
   const journal = { ...last, atMs: atMs + 1, steps: await availableSteps(planned, source) };
   const content = conflicts.length === 0 ? last.content : "mixed";
-  await commitChange(directory, { journal, source: last.saved, links: true, content, files }, signal);
+  const list = last.wasUnlisted === true && conflicts.length === 0 ? undefined : files;
+  await commitChange(directory, { journal, source: last.saved, links: true, content, files: list }, signal);
   await discardLastChange(directory);
   if (conflicts.length > 0) throw stays(`the new tasks have written to ${printNames(conflicts)}`);
 }

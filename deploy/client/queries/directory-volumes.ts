@@ -7,6 +7,8 @@ import {
   EDITS_BYTES_MAX,
   type Edits,
   type LastSent,
+  type Present,
+  type Survey,
   areEntries,
   packJson,
   unpackJson,
@@ -21,7 +23,7 @@ export async function directoryVolumes(client: OperationClient, stack: string): 
   return control.listDirectoryVolumes({ ref: stack }, { signal: client.signal });
 }
 
-/** Throws Unavailable if the node does not answer, as does `conflictsIn`. */
+/** Throws Unavailable if the node does not answer, as do the following functions. */
 export async function lastSentTo(client: OperationClient, copy: DirectoryCopy, content: string): Promise<LastSent> {
   return unpackJson<LastSent>(await ask(client, copy, { content }), ({ files = [] }) => areEntries(files));
 }
@@ -31,6 +33,11 @@ export async function conflictsIn(client: OperationClient, copy: DirectoryCopy, 
   const edits = await packJson(list);
   if (edits.length > EDITS_BYTES_MAX) throw exhausted(`its ${list.length} changes are too many to compare`);
   return unpackJson<Conflicts>(await ask(client, copy, { edits }), (names) => names.every((name) => name[0] === "/"));
+}
+
+export async function presentIn(client: OperationClient, copy: DirectoryCopy, survey: Survey): Promise<Present> {
+  const answer = await ask(client, copy, { edits: await packJson(survey) });
+  return unpackJson<Present>(answer, (present) => present.every(([name]) => name[0] === "/"));
 }
 
 async function ask(

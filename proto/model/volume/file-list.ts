@@ -12,6 +12,8 @@ export interface Access {
 export interface Entry extends Access {
   /** DIRECTORY, or a hash that covers the type and the data. */
   readonly content: string;
+  /** Only for "/" of a project: whether the list lacks what was sent to a name earlier. The innermost name decides. */
+  readonly gaps?: readonly (readonly [name: string, isGap: boolean])[] | undefined;
 }
 
 /** By paths such as "/lib/a.js". The directory itself is "/". */

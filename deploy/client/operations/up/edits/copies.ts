@@ -2,11 +2,18 @@
 
 import { isSwarmError, unavailable } from "../../../../../proto/base/errors.ts";
 import type { DirectoryVolume } from "../../../../../proto/gen/volumes.ts";
-import type { FileList } from "../../../../../proto/model/volume/file-list.ts";
+import { type FileList, innermost } from "../../../../../proto/model/volume/file-list.ts";
 import { type Conflicts, type Edits, withEdits } from "../../../../../proto/rpc/sent-files.ts";
 import type { OperationClient } from "../../../operation.ts";
 import { type DirectoryCopy, conflictsIn, lastSentTo } from "../../../queries/directory-volumes.ts";
 import { editsBetween } from "./local-edits.ts";
+
+export interface Copy {
+  readonly copy: DirectoryCopy;
+  readonly content: string;
+  /** As in Entry. */
+  readonly gaps: ReadonlyMap<string, boolean>;
+}
 
 export interface Copies {
   /** These three describe the copy that got the latest change. */
@@ -14,6 +21,8 @@ export interface Copies {
   readonly changedAtMs: number;
   /** Empty if its node does not know them, so that every file that differs is a conflict. */
   readonly sent: FileList;
+  /** The latest comes first. */
+  readonly all: readonly Copy[];
   /** When the earliest copy that has other content got its last change. Infinity if all are alike. */
   readonly laggingAtMs: number;
   /** The names among these edits of `sent` that a service has changed in any copy. */
@@ -34,7 +43,10 @@ export async function copiesOf(client: OperationClient, { stack, unchanged = "-"
     const copy: DirectoryCopy = { stack, nodeId, volume: volume.name };
     try {
       const { files, ...state } = await lastSentTo(client, copy, unchanged);
-      return [{ ...state, copy, sent: new Map(files) }];
+      const sent = new Map(files);
+      // A volume that began empty needs no list.
+      const gaps = new Map(files === undefined ? [["/", state.content !== ""]] : sent.get("/")?.gaps);
+      return [{ ...state, copy, gaps, sent }];
     } catch (error) {
       if (!isSwarmError(error, "Unavailable")) throw error;
       failure = error;
@@ -46,6 +58,7 @@ export async function copiesOf(client: OperationClient, { stack, unchanged = "-"
   if (latest === undefined) throw failure;
   return {
     ...latest,
+    all,
     laggingAtMs: Math.min(
       ...all.flatMap(({ changedAtMs, content }) => (content === latest.content ? [] : changedAtMs)),
     ),
@@ -56,4 +69,9 @@ export async function copiesOf(client: OperationClient, { stack, unchanged = "-"
       return [...new Set((await Promise.all(each)).flat())];
     },
   };
+}
+
+/** Whether a copy may have got a file with this name that its list lacks. */
+export function mayBeUnlisted({ all }: Copies, name: string): boolean {
+  return all.some(({ gaps }) => innermost(name, gaps) === true);
 }

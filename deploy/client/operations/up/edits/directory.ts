@@ -30,9 +30,17 @@ export function zonesIn({ scope, source }: Directory, choices: Choices): Zones {
 }
 
 /** Reads only these zones, and the directories above them, because a database in another may be running or private. */
-export function scanZones({ scope, source }: Directory, zones: Zones, read: readonly Zone[]): Promise<ScannedFiles> {
+export function scanZones(
+  { scope, source }: Directory,
+  zones: Zones,
+  read: readonly Zone[],
+  without?: ReadonlySet<string>,
+): Promise<ScannedFiles> {
   const above = new Set(read.flatMap(({ name }) => [...selfAndParents(name)]));
-  return scope.local.scan(source, (name) => !above.has(name) && !read.includes(zoneOf(name, zones)));
+  return scope.local.scan(
+    source,
+    (name) => without?.has(name) === true || (!above.has(name) && !read.includes(zoneOf(name, zones))),
+  );
 }
 
 export function editsIn(

@@ -77,9 +77,9 @@ function accessAfter(
   };
 }
 
-async function ignoredAmong(
+export async function ignoredAmong(
   absent: readonly string[],
-  { directory, scanned: { files }, sent }: Comparison,
+  { directory, scanned: { files }, sent }: Pick<Comparison, "directory" | "scanned" | "sent">,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   // What was in a directory that has become a file or a symlink is gone, and Git rejects such a path.

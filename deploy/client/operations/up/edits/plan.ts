@@ -8,14 +8,17 @@ import { shortList } from "../../../../../proto/base/text.ts";
 import type { Conflicts, Edits } from "../../../../../proto/rpc/sent-files.ts";
 import type { Choices } from "../choices.ts";
 import type { ScannedFiles } from "../scan-files.ts";
-import { type Copies, copiesOf } from "./copies.ts";
+import { type Copies, copiesOf, mayBeUnlisted } from "./copies.ts";
 import { type Directory, editsIn, scanZones, zonesIn } from "./directory.ts";
 import { keptSubpaths } from "./kept.ts";
 import { editsBetween } from "./local-edits.ts";
 import { type Seed, seedOf } from "./seed.ts";
+import { checkUnlisted, gapsAfter } from "./unlisted.ts";
 import { type Zone, type Zones, nameOf, pathOf, textOf, zoneOf } from "./zones.ts";
 
 const FILES_SHOWN_MAX = 10;
+
+type Answers = Choices & { readonly remembered: readonly string[] };
 
 export interface DirectoryPlan {
   readonly kept: readonly string[];
@@ -24,10 +27,7 @@ export interface DirectoryPlan {
 }
 
 /** Adds an obstacle for each bind that has conflicts or cannot be compared. */
-export async function planDirectory(
-  directory: Directory,
-  choices: Choices & { readonly remembered: readonly string[] },
-): Promise<DirectoryPlan> {
+export async function planDirectory(directory: Directory, choices: Answers): Promise<DirectoryPlan> {
   const { client, scope, source, volume } = directory;
   let listed: Promise<Copies> | undefined;
   const copies = (): Promise<Copies> => (listed ??= copiesOf(client, { stack: scope.stack, volume }));
@@ -35,11 +35,12 @@ export async function planDirectory(
     for (const verb of ["keep", "replace"] as const)
       for (const subpath of choices[verb].filter((each) => !source.written.includes(each))) {
         const path = pathOf(source, nameOf(subpath));
-        if (scope.local.inspect(path).kind === "missing" && !(await copies()).sent.has(nameOf(subpath)))
+        if (scope.local.inspect(path).kind !== "missing") continue;
+        if (!(await copies()).sent.has(nameOf(subpath)) && !mayBeUnlisted(await copies(), nameOf(subpath)))
           scope.obstacles.add(undefined, `cannot ${verb} ${path}: the project has no such file or directory`);
       }
     const kept = await keptSubpaths(directory, { ...choices, copies });
-    return { kept, seed: await planSeed(directory, zonesIn(directory, { ...choices, keep: kept }), copies) };
+    return { kept, seed: await planSeed(directory, { ...choices, keep: kept }, copies) };
   } catch (error) {
     if (!isSwarmError(error) || isSwarmError(error, "Cancelled")) throw error;
     const binds = source.written.map((each) => shellWord(pathOf(source, nameOf(each))));
@@ -52,7 +53,12 @@ export async function planDirectory(
   }
 }
 
-async function planSeed(directory: Directory, zones: Zones, list: () => Promise<Copies>): Promise<Seed | undefined> {
+async function planSeed(
+  directory: Directory,
+  choices: Answers,
+  list: () => Promise<Copies>,
+): Promise<Seed | undefined> {
+  const zones = zonesIn(directory, choices);
   const read = [...zones.values()].filter(({ rule }) => rule !== "keep");
   if (read.every(({ rule }) => rule === "absent")) return undefined;
   const scanned = await scanZones(directory, zones, read);
@@ -72,7 +78,9 @@ async function planSeed(directory: Directory, zones: Zones, list: () => Promise<
       ? pending.some(({ volumeSeed }) => volumeSeed?.files?.content === scanned.content)
       : merged.length === 0;
   const isForAll = isUneven(directory, copies);
-  if (conflicts.length > 0 || (isSent && replaced.length === 0 && !isForAll)) return undefined;
+  if (isSent && replaced.length === 0 && !isForAll) return undefined;
+  const isDecided = await checkUnlisted(directory, { copies, read, remembered: choices.remembered, scanned, zones });
+  if (conflicts.length > 0 || !isDecided) return undefined;
   if (replaced.length === 0 && pending.some(({ filesChange }) => filesChange?.replaces === true))
     directory.scope.obstacles.add(
       directory.source.at,
@@ -96,6 +104,8 @@ async function planSeed(directory: Directory, zones: Zones, list: () => Promise<
     isForAll,
     scanned,
     sent: copies.sent,
+    gaps: gapsAfter(copies, zones),
+    unlisted: choices.replace.map(nameOf).filter((name) => mayBeUnlisted(copies, name)),
     zones,
   });
 }

@@ -2,7 +2,7 @@
 
 import type { Mount } from "../../../../../proto/gen/specs.ts";
 import { RETAINED_SEED_BYTES_MAX, seesChange } from "../../../../../proto/model/volume/directory.ts";
-import { type FileList, selfAndParents } from "../../../../../proto/model/volume/file-list.ts";
+import { type Entry, type FileList, selfAndParents } from "../../../../../proto/model/volume/file-list.ts";
 import { directoryKey } from "../../../../../proto/model/volume/project-volumes.ts";
 import { type Edits, type SeedList, packJson, withEdits } from "../../../../../proto/rpc/sent-files.ts";
 import type { ScannedFiles } from "../scan-files.ts";
@@ -26,12 +26,15 @@ interface Sending {
   readonly pending: readonly Mount[];
   /** Some copy lacks more than these edits. */
   readonly isForAll: boolean;
+  readonly gaps: Entry["gaps"];
+  /** The replaced names that a copy may have although no list does. */
+  readonly unlisted: readonly string[];
 }
 
 /** Returns undefined if no enabled service would see the edits. */
 export async function seedOf(directory: Directory, sending: Sending): Promise<Seed | undefined> {
   const { scope, source, volume } = directory;
-  const { edits, isForAll, pending, scanned, sent, zones } = sending;
+  const { edits, gaps, isForAll, pending, scanned, sent, unlisted, zones } = sending;
   const replaced = [...zones.values()].filter(({ rule }) => rule === "replace").map(({ name }) => name);
   const isReplaced = (name: string): boolean => zoneOf(name, zones).rule === "replace";
   const touched = new Set([...edits.map(([name]) => name), ...replaced].flatMap((name) => [...selfAndParents(name)]));
@@ -50,7 +53,7 @@ export async function seedOf(directory: Directory, sending: Sending): Promise<Se
   const isSingle = volume.nodeIds.length === 1 && directory.deployed.every((mount) => mount.volumeSingleCopy === true);
   const isPartial = isSingle && scanned.bytes > RETAINED_SEED_BYTES_MAX;
   const list: SeedList = {
-    files: [...withEdits(sent, edits)],
+    files: [...withEdits(sent, edits)].map(([name, entry]) => [name, name === "/" ? { ...entry, gaps } : entry]),
     replaced: replaced.length === 0 ? [] : [...zones.keys()].map((name) => [name, isReplaced(name)]),
     isPartial,
   };
@@ -58,6 +61,8 @@ export async function seedOf(directory: Directory, sending: Sending): Promise<Se
   return {
     scanned: await scanned.withList(await packJson(list), includes),
     untouched,
-    replaced: replaced.filter((name) => scanned.files.has(name) || sent.has(name)).map((name) => pathOf(source, name)),
+    replaced: replaced
+      .filter((name) => scanned.files.has(name) || sent.has(name) || unlisted.includes(name))
+      .map((name) => pathOf(source, name)),
   };
 }

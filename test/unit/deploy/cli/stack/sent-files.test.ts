@@ -132,7 +132,7 @@ test("a volume without a list gets it from its seed", async (t) => {
   for (const name of readdirSync(dir).filter((each) => each.startsWith("image-files"))) rmSync(`${dir}/${name}`);
   release(project, 3);
   assert.match((await project.tryUp()).err, /changed both here .*\(release\)/);
-  await project.up("--replace=site/release", "--yes");
+  await project.up("--replace=site/release", "--keep=site/upload", "--yes");
   assert.deepEqual(project.filesIn(SITE), { ...FIRST, "2.sql": "", "3.sql": "", release: "3" });
 });
 
