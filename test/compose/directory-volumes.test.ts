@@ -1,7 +1,7 @@
 // A directory's volume takes a deployer's edits and replacements, also after a move, a restore and a failover.
 
 import assert from "node:assert/strict";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
@@ -85,7 +85,9 @@ test("a restore is not replaced again", async () => {
   assert.equal(await contents(), "33:750 conf rows two");
 });
 
-test("its replica gets the new files, and it outlives down", async () => {
+test("its replica gets the new files and their list, and it outlives down", async () => {
+  project.write({ "data/old": "" });
+  await project.run("up");
   const other = (await project.nodeOf("db")) === "w1" ? "w2" : "w1";
   const labelsOn = async (node: string): Promise<string> =>
     (await lab.tsswarm(node, ["volume", "inspect", "-f", "{{json .Labels}}", VOLUME])).stdout;
@@ -102,9 +104,9 @@ test("its replica gets the new files, and it outlives down", async () => {
     "two\n",
   );
   project.write({ "data/conf": "three\n" });
-  await assert.rejects(project.run("up", "--plan"), CHANGED);
-  await project.run("up", "--replace", "./data", "--yes");
-  assert.equal(await contents(), "33:750 conf sample three");
+  rmSync(`${project.dir}/data/old`);
+  await project.run("up");
+  assert.equal(await contents(), "33:750 conf rows three");
 });
 
 test("real nodes tell that they lack a volume driver", async () => {
