@@ -62,4 +62,10 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     find: "index === 0",
     replace: "true",
   }),
+  mutant("rolls a deploy back without its files", {
+    seed: 5,
+    file: "lifecycle/stacks/rollout/settle-files.ts",
+    find: "undo || change.replaces",
+    replace: "!undo && change.replaces",
+  }),
 ];

@@ -8,6 +8,7 @@ import { VolumeDisk_State } from "../../proto/gen/volumes.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../proto/model/restore.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
+import { DeploymentState } from "../../proto/model/service/stack.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { isPausing } from "../../proto/model/volume/move.ts";
 import { mountsAny } from "../../proto/model/volume/storage.ts";
@@ -46,7 +47,7 @@ function isStranded(view: ReadTx, task: NormalizedTask): boolean {
   // Scaling down leaves no successor, and an update replaces a task that is not running without waiting.
   if (others.length === 0 || others.some(({ nodeId }) => nodeId !== "")) return false;
   if (task.status.state !== TaskState.RUNNING && others.some(({ cause }) => cause === "update")) return false;
-  if (isStoppedForVolume(view, task)) return false;
+  if (isStoppedForVolume(view, task) || hasFailedFiles(view, task)) return false;
   // It runs only according to a backup: its node has yet to report, and another has reported its successor.
   const isOvertaken = view.tasks
     .bySlot(task)
@@ -54,6 +55,17 @@ function isStranded(view: ReadTx, task: NormalizedTask): boolean {
   if (isOvertaken && restoreHoldOf(view)?.unreportedNodeIds.includes(task.nodeId) === true) return false;
   const isDrained = view.nodes.get(task.nodeId)?.spec.availability === NodeSpec_Availability.DRAIN;
   return isDrained || others.some(({ cause }) => cause === "rebalance");
+}
+
+/** A rollback cannot restore a directory's files while a task runs on those that its deployment has sent. */
+export function hasFailedFiles(view: ReadTx, { spec }: NormalizedTask): boolean {
+  return view.deployments
+    .all()
+    .filter(({ state }) => state === DeploymentState.ROLLING_BACK)
+    .flatMap(({ id }) => view.deploymentSteps.byDeployment(id).flatMap(({ sentFiles }) => sentFiles))
+    .some(({ change, volume }) =>
+      spec.container.mounts.some(({ filesChange, source }) => source === volume && filesChange?.atMs === change?.atMs),
+    );
 }
 
 /** The successor gets its node when the volume is ready. */

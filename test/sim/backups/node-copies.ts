@@ -10,10 +10,12 @@ import type { VolumeReport } from "../../../proto/gen/volumes.ts";
 import { type Copy, NodeDisk, reportedDisk } from "../../support/volumes/node-disk.ts";
 import { dataOf, isReader } from "../hosts.ts";
 import { EPOCH_MS } from "../process.ts";
+import { NodeDirectories, directoryReport } from "./node-directories.ts";
 import type { BackupWorld } from "./world.ts";
 
 export class NodeCopies {
   readonly disk: NodeDisk;
+  readonly directories: NodeDirectories;
   readonly #nodeId: string;
   readonly #world: BackupWorld;
 
@@ -43,14 +45,16 @@ export class NodeCopies {
         if (staged.dataId === stagedId) world.checks.installed(placed(staged), { replacesData });
       },
     });
+    this.directories = new NodeDirectories(this.disk);
   }
 
   reports(): readonly VolumeReport[] {
     return [...this.disk.copies.values()].map((copy) => ({
       name: copy.name,
       createdAtMs: copy.createdAtMs,
-      // Only the volumes of previews have a label.
+      // Only directories and the volumes of previews have a label.
       stack: /^pr\d+(?=_)/.exec(copy.name)?.[0],
+      ...directoryReport(copy),
       disk: reportedDisk(copy),
       present: true,
       hasData: true,
@@ -75,7 +79,19 @@ export class NodeCopies {
       if (!isReader(task) && !("device" in copy.options)) this.#world.writes?.started(task, { volume, lastWrite });
       disk.use(copy, isReader(task) ? lastWrite : task.id);
     }
+    for (const mount of task.spec?.container?.mounts ?? []) this.directories.update(mount);
     return true;
+  }
+
+  /** Whether the job has to wait for containers to exit. */
+  isWaiting(job: VolumeJob): boolean {
+    const { volume, work } = job;
+    if (work?.$case !== "settle") return this.disk.isWaiting(job);
+    const { change, undo } = work.value;
+    const hasChange = ({ nodeId, spec }: Task): boolean =>
+      nodeId === this.#nodeId &&
+      spec?.container?.mounts.some(({ filesChange }) => filesChange?.atMs === change?.atMs) === true;
+    return undo && this.#world.hosts.usersOf(volume).some(hasChange);
   }
 
   /** Removes the volume as a user on the node would. Does nothing while a task uses it. */
@@ -90,7 +106,8 @@ export class NodeCopies {
     const { id, volume, work } = job;
     const { checks, repository, situations, writes } = this.#world;
     const before = this.disk.copies.get(volume);
-    this.disk.run(job);
+    if (work?.$case === "settle") this.directories.settle(job);
+    else this.disk.run(job);
     // Once the current copy is deleted, a state from before its first report may start the task on a new volume.
     if (work?.$case === "remove" && before !== undefined && !isSpare(before)) writes?.allow({ volume, lastWrite: "" });
     if (work?.$case !== "backup") return undefined;

@@ -61,7 +61,7 @@ export class NodeJobs {
       const { volume, work } = assigned.job;
       if (status.state !== State.RUNNING || work?.$case === "reserve" || work?.$case === "lease") continue;
       if (scheduler.nowMs < (this.#dueMs.get(assigned) ?? 0)) continue;
-      if (this.copies.disk.isWaiting(assigned.job)) continue;
+      if (this.copies.isWaiting(assigned.job)) continue;
       if (mayFail && this.#random.float() > 0.1) continue;
       // A failed recovery would wait for the operator.
       const next = { ...status, ...this.#run(assigned, mayFail && volume !== LOST_VOLUME ? 0.1 : 0) };

@@ -10,6 +10,7 @@ import { TaskState, isServing, wantsToRun } from "../../../proto/model/task/stat
 import { mountsAny } from "../../../proto/model/volume/storage.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
 import { SPARE_LABELS } from "../backups/initial-state.ts";
+import { hasFailedFiles } from "../drain-checks.ts";
 import { WORKERS } from "../initial-objects.ts";
 import { pick } from "../updates/specs.ts";
 import type { Command, Feature, Leader, World } from "./feature.ts";
@@ -78,7 +79,7 @@ function voluntarySuccessorOf(view: ReadTx, { id, nodeId }: NormalizedTask): Nor
   if (awaitedVolumeRestore(view, task) !== undefined) return undefined;
   // So does a forced failover, when the task's node returns.
   const isReplaced = view.volumes.byNode(nodeId).some(({ name, retirement }) => retirement && mountsAny(task, [name]));
-  if (isReplaced) return undefined;
+  if (isReplaced || hasFailedFiles(view, task)) return undefined;
   // An update or a rollback stops one of a slot's two running tasks, and the successor is for the other.
   const tasks = view.tasks.bySlot(task);
   return tasks

@@ -11,6 +11,7 @@ import { keptVolumes } from "./kept-volumes.ts";
 import { links } from "./links.ts";
 import { moves } from "./moves.ts";
 import { remedies } from "./remedies.ts";
+import { sentFiles } from "./sent-files.ts";
 import { soleWriters } from "./sole-writers.ts";
 import { updates } from "./updates.ts";
 import { upkeep } from "./upkeep.ts";
@@ -22,6 +23,7 @@ export function createFeatures(world: World): readonly Feature[] {
       create(world),
     ),
     hostPaths(world),
+    sentFiles(world),
     ...controlFeatures(world, (view) => {
       for (const { restored } of features) restored?.(view);
     }),

@@ -13,6 +13,9 @@ export const READER = "app_reader";
 export const REPLICATED = "app_data";
 /** The last two are plain, and belong to the same task. */
 export const VOLUMES: readonly string[] = [REPLICATED, "app_files", "app_index-1"];
+/** A second stack, whose deploys send files. */
+export const PROJECT = "blog";
+export const PROJECT_VOLUME = "blog_site";
 
 export function stackServices(): readonly NormalizedServiceSpec[] {
   // The data changes its node, so write-checks.ts follows it instead of hosts.ts.
