@@ -208,14 +208,15 @@ const TOOLS = {
 };
 
 const BUILDX = { dir: "buildx", name: "docker-buildx", version: "0.34.1" };
+const COMPOSE = { dir: "compose", name: "docker-compose", version: "5.5.1" };
 const RCLONE = { dir: "rclone", name: "rclone", version: "1.73.3" };
 
 /** Programs that Debian 12 lacks, by profile. They come from conda-forge, and tests that need a missing one are skipped. */
 const CONDA = {
   images: [BUILDX],
   // Later versions of Nomad are not open source.
-  bench: [BUILDX, { dir: "nomad", name: "nomad", version: "1.6.3" }],
-  compose: [{ dir: "compose", name: "docker-compose", version: "5.5.1" }],
+  bench: [BUILDX, COMPOSE, { dir: "nomad", name: "nomad", version: "1.6.3" }],
+  compose: [COMPOSE],
   docker: [
     { dir: "traefik", name: "traefik", version: "3.7.1" },
     { dir: "docker-cli", name: "docker-cli", program: "docker", version: "29.5.2" },
