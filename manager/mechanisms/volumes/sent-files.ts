@@ -62,6 +62,9 @@ export function whyAwaitsFiles(tx: ReadTx, task: NormalizedTask): string | undef
     (mount) => DIRECTORY_LABEL in mount.volumeLabels || isBoundFile(mount),
   );
   if (mounts.length === 0) return undefined;
+  // Other tasks wait only for a change that is prepared, so they could start in the same moment as this one.
+  if (task.status.state < TaskState.ASSIGNED && pendingChanges(tx, task).length > 0)
+    return "it is waiting for a node, because it changes the files in a volume";
   const [earlier] = tasksBehind(tx, task);
   if (earlier !== undefined)
     return `it is waiting for task ${taskName(earlier)} (${earlier.id}) to stop, which uses the previous files`;
@@ -84,15 +87,27 @@ export function tasksOnOtherFiles(tx: ReadTx, starting: readonly NormalizedTask[
   return [...new Set([...failed, ...behind])].filter(({ spec }) => spec.oneOff === undefined);
 }
 
-/** The tasks that may be running on files which this one would change. */
-function tasksBehind(tx: ReadTx, task: NormalizedTask): readonly NormalizedTask[] {
+/** The task's changes, once for each copy that it may get and that lacks them. */
+function pendingChanges(tx: ReadTx, task: NormalizedTask): readonly (Sent & { readonly nodeId: string })[] {
   return changesIn(task.spec.container.mounts).flatMap((sent) =>
     copiesFor(tx, task, sent.volume)
       .filter(({ changedAtMs }) => changedAtMs < sent.change.atMs)
-      .flatMap(({ nodeId }) => tx.tasks.byNode(nodeId))
-      .filter((other) => other.id !== task.id && mayRun(other))
-      .filter(({ spec }) => spec.container.mounts.some((mount) => isBehind(mount, sent))),
+      .map(({ nodeId }) => ({ ...sent, nodeId })),
   );
+}
+
+/** The tasks that may be running on files which this one would change, or that start on them once they have a node. */
+function tasksBehind(tx: ReadTx, task: NormalizedTask): readonly NormalizedTask[] {
+  return pendingChanges(tx, task).flatMap((sent) => {
+    const unassigned = tx.services
+      .byVolume(sent.volume)
+      .flatMap(({ id }) => tx.tasks.byService(id))
+      .filter(({ desiredState, status }) => desiredState === TaskState.RUNNING && status.state < TaskState.ASSIGNED)
+      .filter(({ nodeId }) => [sent.nodeId, ""].includes(nodeId));
+    return [...tx.tasks.byNode(sent.nodeId).filter(mayRun), ...unassigned].filter(
+      ({ id, spec }) => id !== task.id && spec.container.mounts.some((mount) => isBehind(mount, sent)),
+    );
+  });
 }
 
 /** Whether another task is about to change what the mount shows, or a job is undoing such a change. */

@@ -91,6 +91,8 @@ export function deploys({ fork, isFaulty, trace }: World, configure: NonNullable
       const specs = good.map((spec) => (needsRelease(view, spec) ? release(spec, "good") : spec));
       await send(leader, specs, 5 * TIMEOUT_MS);
     },
+    // Waiting for the routers to confirm writes nothing.
+    isRetrying: isDeploying,
     restProblem: (view) => {
       const [last] = view.deployments
         .all()

@@ -24,16 +24,11 @@ const READER = `${PROJECT}_web`;
 const MOUNT = singleCopy(PROJECT_VOLUME, { volumeLabels: { [STACK_LABEL]: PROJECT, [DIRECTORY_LABEL]: PATH } });
 const KINDS = ["good", "good", "good", "bad", "crash", "unhealthy"];
 const TIMEOUT_MS = 30_000;
-/**
- * Among many seeds, one meets a known bug: the tasks of two releases both start if they are released while a move leaves
- * them without a node. Without this limit, seed 338 shows it.
- */
-const SEED_MAX = 16;
 
 export function sentFiles(world: World): Feature {
   const { seed, trace } = world;
   // Seeds that are multiples of 3 restore an older state, which may not know the volume's changes.
-  if (seed % 3 !== 2 || seed > SEED_MAX) return {};
+  if (seed % 3 !== 2) return {};
   const random = seededRandom(seed + 1);
   let hasEdited = false;
   const send = async ({ control }: Leader, mount: Mount, kinds: readonly string[] = []): Promise<void> => {

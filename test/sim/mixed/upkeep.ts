@@ -7,6 +7,7 @@ import { JoinToken } from "../../../proto/gen/join-tokens.ts";
 import { Node, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { normalizeNode } from "../../../proto/model/objects.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
+import { isPaused } from "../../../proto/model/service/update-plan.ts";
 import { TaskState, isServing, isTerminal } from "../../../proto/model/task/state.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
 import { specOf } from "../../support/clusters/volume-cluster.ts";
@@ -52,7 +53,14 @@ export function upkeep({ containers, fork, hosts, seed, trace }: World): Feature
           .filter(isServing)
           .map(({ id }) => id),
       );
-      const live = view.tasks.all().filter(({ nodeId, status }) => nodeId !== "" && !isTerminal(status.state));
+      const live = view.tasks
+        .all()
+        .filter(({ nodeId, status }) => nodeId !== "" && !isTerminal(status.state))
+        // A paused update keeps the successor that it has prepared.
+        .filter(
+          ({ desiredState, serviceId }) =>
+            desiredState !== TaskState.READY || !isPaused(view.services.get(serviceId)?.updateStatus),
+        );
       const ids = [...live.map(({ id }) => id), ...WORKERS.flatMap((id) => containers.runningOn(id))];
       const left = ids.find((id) => !serving.has(id)) ?? (view.nodes.get(LOST) ?? view.joinTokens.get(EXPIRED))?.id;
       return left && `${left} is left over`;

@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { readdirSync, rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
+import { NodeSpec_Availability as Availability } from "../../../../../proto/gen/specs.ts";
+import { DeploymentState, hasEnded } from "../../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { BoundProject } from "./support/bound-project.ts";
 
@@ -81,6 +82,34 @@ test("a replacement is undone although the stack was down, and deletes the old d
     readdirSync(`${project.disk.dirOf(SITE)}/..`).filter((name) => name.startsWith("chang")),
     [],
   );
+});
+
+test("tasks of two releases that are waiting for a node do not start together", async (t) => {
+  const project = await deployed(t);
+  const { fake } = project.cluster;
+  const setAll = (availability: Availability): void => {
+    for (const { id } of fake.view.nodes.all()) fake.setAvailability(id, availability, { force: true });
+  };
+  const advance = async (): Promise<void> => {
+    for (let round = 0; round < 30; round += 1) {
+      if (!fake.run() && !fake.step()) fake.nowMs += 200;
+      await project.disk.follow(fake);
+    }
+  };
+  setAll(Availability.DRAIN);
+  await advance();
+  release(project, 2);
+  const { deployStack } = project.cluster.client;
+  project.control = {
+    async *deployStack(requests, options) {
+      yield* deployStack(requests, options);
+      if (fake.view.deployments.all().every(hasEnded)) return;
+      await advance();
+      setAll(Availability.ACTIVE);
+    },
+  };
+  await project.up();
+  assert.deepEqual([project.filesIn(SITE), counts(project)], [{ ...FIRST, "2.sql": "", release: "2" }, [0, 1, 2]]);
 });
 
 test("a write between the comparison and the restart fails the deploy, and is not lost", async (t) => {
