@@ -246,13 +246,14 @@ export class ClusterNetworks {
         request,
         addressesOf(network, this.#table.networks, []),
       );
-    if (composeRoutingOf(network, this.#table.networks).listsRouteOnEth0 === true)
-      await beginListing(new NamespaceClient({ worker: bridge.worker, path: "" }), pid);
+    const isListed = composeRoutingOf(network, this.#table.networks).listsRouteOnEth0 === true;
+    const space = new NamespaceClient({ worker: bridge.worker, path: "" });
     const needsBridge = isBridged(network, this.#table.networks);
     const isIsolated = this.#table.nodes.get(this.#nodeId ?? "")?.networkIsolation === true;
     const naming = chooseNaming(network, this.#table, isIsolated);
     if (network.networks.length === 0 || (naming === "bridge first" && !isForwarder(network))) {
       if (needsBridge) await bridge.attach(containerId, pid, signal);
+      if (isListed) await beginListing(space, pid);
       await this.#attachNetworks(request, naming, signal);
       return;
     }
@@ -260,7 +261,11 @@ export class ClusterNetworks {
     await this.#attachNetworks(request, naming, signal);
     if (!needsBridge) return;
     await bridge.attach(containerId, pid, signal, `eth${naming === "bridge first" ? 0 : network.networks.length}`);
-    await this.#turn.run(() => this.#components.restoreRoutes(containerId, signal), signal);
+    await this.#turn.run(async () => {
+      // Any earlier, a repair could list the bridge's route before the mesh has copied it.
+      if (isListed) await beginListing(space, pid);
+      await this.#components.restoreRoutes(containerId, signal);
+    }, signal);
   }
 
   /**

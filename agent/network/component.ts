@@ -63,7 +63,7 @@ export interface Resolver extends Names {
   readonly findService?: Names["find"];
   /**
    * Resolves once the container's load-balancing rules for these virtual IPs are installed. Returns the other addresses
-   * from which those services have just connected to it.
+   * from which those services are connected to it.
    */
   lead(addresses: readonly string[]): Promise<readonly string[]>;
 }

@@ -13,12 +13,15 @@ import { ipBytes, ipText } from "../../proto/base/ip.ts";
 
 const SUBSYSTEM = 1;
 const MESSAGE = { NEW: 0, GET: 1, DELETE: 2 } as const;
-const CTA = { TUPLE_ORIGINAL: 1, TUPLE_REPLY: 2, STATUS: 3, ZONE: 18, FILTER: 25 } as const;
+const CTA = { TUPLE_ORIGINAL: 1, TUPLE_REPLY: 2, STATUS: 3, PROTOCOL_INFO: 4, ZONE: 18, FILTER: 25 } as const;
 const TUPLE = { IP: 1, PROTOCOL: 2, ZONE: 3 } as const;
 const IP = { V4_SOURCE: 1, V4_DESTINATION: 2, V6_SOURCE: 3, V6_DESTINATION: 4 } as const;
 const PROTOCOL = { NUMBER: 1, SOURCE_PORT: 2, DESTINATION_PORT: 3 } as const;
 const FILTER = { ORIGINAL_FLAGS: 1, REPLY_FLAGS: 2 } as const;
 const FILTER_PROTOCOL = 1 << 3;
+const TCP_INFO = { NESTED: 1, STATE: 1 } as const;
+/** ESTABLISHED, FIN_WAIT and CLOSE_WAIT. */
+const OPEN_STATES: ReadonlySet<number | undefined> = new Set([3, 4, 5]);
 const STATUS_DNAT = 32;
 const AF_INET = 2;
 const AF_INET6 = 10;
@@ -38,6 +41,8 @@ export interface Connection {
   readonly reply: Tuple;
   /** The destination was translated (DNAT). */
   readonly isTranslated: boolean;
+  /** A TCP connection that was accepted, and that at most one end has closed. */
+  readonly isOpen?: true;
 }
 
 /** Lists the connections of one protocol and family (such as AF.INET). Kernels before 5.8 ignore the filter. */
@@ -68,7 +73,9 @@ export function connectionsOf(messages: readonly ReceivedMessage[]): readonly Co
     const reply = tupleOf(attributes.get(CTA.TUPLE_REPLY));
     if (original === undefined || reply === undefined || attributes.has(CTA.ZONE)) return [];
     const status = attributes.get(CTA.STATUS)?.readUInt32BE(0) ?? 0;
-    return { original, reply, isTranslated: (status & STATUS_DNAT) !== 0 };
+    const tcp = decodeAttributes(attributes.get(CTA.PROTOCOL_INFO) ?? Buffer.alloc(0)).get(TCP_INFO.NESTED);
+    const isOpen = tcp !== undefined && OPEN_STATES.has(decodeAttributes(tcp).get(TCP_INFO.STATE)?.[0]);
+    return { original, reply, isTranslated: (status & STATUS_DNAT) !== 0, ...(isOpen && { isOpen }) };
   });
 }
 

@@ -116,6 +116,12 @@ test("a server that resolves its allow-list after accepting finds each replica's
   const callerOf = async (slot: number): Promise<string | undefined> =>
     /^client: (.*):/m.exec(await lab.run("exec", `mail_pair.${slot}`, "wget", "-qO-", "http://web/"))?.[1];
   const first = await callerOf(1);
+  assert.notEqual(await callerOf(2), first);
+  // Only the first replica stays connected.
+  await project.exec(
+    "pair",
+    "(sleep 60 | nc web 80) >/dev/null 2>&1 & until netstat -tn | grep -q ESTABLISHED; do usleep 10000; done",
+  );
   const [virtual, ...others] = (await project.exec("web", "nslookup -type=a pair.")).match(/10\.213\.7\.\d+/g) ?? [];
   assert.deepEqual(others, [first]);
   assert.deepEqual([await callerOf(1), await callerOf(2)], [virtual, virtual]);

@@ -64,7 +64,7 @@ export function answer(query: DecodedPacket, names: Names, turn: number): Packet
   );
 }
 
-/** Appends tasks' addresses of the answer's family. The virtual IP stays first, because most clients take that one. */
+/** Appends tasks' addresses of the answer's family. */
 export function withTasks(packet: Packet, addresses: readonly string[]): Packet {
   const [first] = packet.answers ?? [];
   if (first?.type !== "A" && first?.type !== "AAAA") return packet;

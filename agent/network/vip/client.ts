@@ -60,7 +60,7 @@ export class VipClient {
 
   constructor(options: VipClientOptions) {
     this.#options = options;
-    this.#early = new EarlyCallers(options.clock);
+    this.#early = new EarlyCallers(options);
   }
 
   get addresses(): Iterable<string> {
@@ -95,19 +95,19 @@ export class VipClient {
   /** Records an incoming connection from a task. The kernel has already added it to its set. */
   heard(address: string): void {
     const meaning = this.#options.meaningOf(address);
-    if (meaning?.kind !== "task") return;
-    if (!this.#known.has(address)) this.#note(address, meaning);
-    if (this.#isWriting || !this.#callers.has(address)) this.#early.add(address);
+    if (meaning?.kind === "task" && !this.#known.has(address)) this.#note(address, meaning);
   }
 
-  /** The replicas behind these virtual IPs that have just connected, before their sources were translated. */
-  earlyCallersOf(addresses: readonly string[]): readonly string[] {
-    const { recent } = this.#early;
-    if (recent.size === 0) return [];
-    const groups = this.#options
-      .callerGroups()
-      .filter(({ isSingle, virtual }) => !isSingle && addresses.includes(virtual));
-    return groups.flatMap(({ tasks }) => tasks.filter((task) => recent.has(task)));
+  /** Like `learn`, for a DNS answer. Returns the replicas that are connected from their own addresses. */
+  async resolve(addresses: readonly string[]): Promise<readonly string[]> {
+    const first = addresses.filter((address) => !this.#known.has(address));
+    const learnt = this.learn(addresses);
+    // Listing connections is slow, and every task that has ever connected is known.
+    for (const group of first.length === 0 ? [] : this.#options.callerGroups())
+      if (!group.isSingle && first.includes(group.virtual) && group.tasks.some((task) => this.#known.has(task)))
+        this.#early.note(group, learnt);
+    const [callers] = await Promise.all([this.#early.behind(addresses), learnt]);
+    return callers;
   }
 
   /** Resolves once the namespace has the current targets of these addresses. */

@@ -101,9 +101,7 @@ export class VirtualAddresses implements NetworkComponent {
 
   /** As in Resolver. */
   async lead(containerId: string, addresses: readonly string[]): Promise<readonly string[]> {
-    const client = this.#containers.get(containerId)?.client;
-    await client?.learn(addresses);
-    return client?.earlyCallersOf(addresses) ?? [];
+    return (await this.#containers.get(containerId)?.client.resolve(addresses)) ?? [];
   }
 
   async repair(_table: NetworkTable, signal: AbortSignal): Promise<readonly string[]> {

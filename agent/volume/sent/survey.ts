@@ -18,7 +18,7 @@ export async function survey(root: string, question: Survey, signal: AbortSignal
       const stat = skipped.has(name) ? undefined : await statAt(path);
       if (stat === undefined || stat.isSocket() || stat.isBlockDevice() || stat.isCharacterDevice()) return;
       if (present.push([name, stat.isDirectory()]) > ENTRIES_MAX)
-        throw exhausted(`the volume has more than ${ENTRIES_MAX} entries`);
+        throw exhausted(`the volume has more than ${ENTRIES_MAX} entries: name its largest directories with --keep`);
       if (stat.isDirectory()) await visit(path, name);
     });
   };
