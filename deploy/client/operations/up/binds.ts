@@ -14,7 +14,8 @@ import { changedCopies } from "./bound-files.ts";
 import { type Choices, choicesByVolume } from "./choices.ts";
 import { type LocalPaths, type LocalScope, packAll } from "./local-paths.ts";
 import type { PackedFiles } from "./pack-files.ts";
-import { type VolumePlan, planVolume } from "./plan-volume.ts";
+import { planVolume } from "./plan-volume.ts";
+import type { VolumePlan } from "./volume-plan.ts";
 
 export interface ScannedBinds extends BindPlan {
   readonly local: LocalPaths;

@@ -11,7 +11,7 @@ import { FILE_LABEL } from "../../../../proto/model/volume/bound-file.ts";
 import type { LocalSource } from "../../../docker/compose/up/binds.ts";
 import type { PackedFiles } from "./pack-files.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
-import type { VolumePlan } from "./plan-volume.ts";
+import type { VolumePlan } from "./volume-plan.ts";
 import type { Choices } from "./choices.ts";
 import type { LocalScope } from "./local-paths.ts";
 

@@ -12,18 +12,9 @@ import type { OperationClient } from "../../operation.ts";
 import { planBoundFile } from "./bound-files.ts";
 import type { Choices } from "./choices.ts";
 import { planDirectory } from "./edits/plan.ts";
-import type { Seed } from "./edits/seed.ts";
 import { type LocalScope, packAll } from "./local-paths.ts";
 import type { PackedFiles } from "./pack-files.ts";
-
-export interface VolumePlan {
-  /** Undefined for a new volume. */
-  readonly kept: readonly string[] | undefined;
-  /** Undefined if the volume's files do not change. */
-  readonly seed: Omit<Seed, "scanned"> | undefined;
-  /** What to upload. */
-  readonly packed?: PackedFiles | undefined;
-}
+import type { VolumePlan } from "./volume-plan.ts";
 
 /** What the cluster has for a stack's binds. */
 export interface StoredBinds {
