@@ -13,7 +13,7 @@ const flow = (protocol: number, source: string, { seenAs = source, isOpen = fals
   ...(isOpen && { isOpen }),
 });
 
-test("open connections are answered for two seconds, and UDP flows are translated anew", async () => {
+test("open connections are answered for two seconds, and untranslated UDP flows are deleted", async () => {
   const clock = new ManualClock();
   const udp = flow(17, "10.0.0.4");
   const tracked = [
