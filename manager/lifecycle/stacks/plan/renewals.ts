@@ -4,17 +4,13 @@
 import { type SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import type { Mount } from "../../../../proto/gen/specs.ts";
 import { nodeName } from "../../../../proto/model/node.ts";
-import { meetsPlacement } from "../../../../proto/model/service/placement.ts";
 import { isGlobal, replicasOf, scheduleOf } from "../../../../proto/model/service/mode.ts";
-import {
-  type NormalizedNode,
-  type NormalizedServiceSpec,
-  normalizeServiceSpec,
-} from "../../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { followsImage } from "../../../../proto/model/volume/anonymous.ts";
 import { inFirstSlot } from "../../../../proto/model/volume/project-volumes.ts";
 import { liveServiceNamed } from "../../../persistence/store/lookups.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
+import { homesOf, missedHomes } from "../rollout/global-renewal.ts";
 import { nodesFor } from "../rollout/service-progress.ts";
 import type { Draft } from "./draft.ts";
 
@@ -31,20 +27,10 @@ export function withRenewal({ deploymentId, real }: Draft, spec: NormalizedServi
   if (isStopped) throw reject("in this deploy", "give it a replica for this deploy");
   if (scheduleOf(spec) !== undefined) throw reject("in this deploy", "remove its schedule for this deploy");
   if (nodes?.size === 0) throw reject("in this deploy", "make a node that meets its placement ready and active");
-  const missed =
-    nodes && homesOf(real, spec, spec.task.container.mounts.filter(followsImage)).find(({ id }) => !nodes.has(id));
+  const [missed] = nodes === undefined ? [] : missedHomes(real, spec);
   if (missed !== undefined)
     throw reject(`on node ${nodeName(missed)}`, "make that node ready and active, or remove it");
   return { ...spec, task: { ...spec.task, volumeRenewal: deploymentId } };
-}
-
-/** The nodes on which a global service would continue with the data that it has in these mounts. */
-function homesOf(view: ReadTx, { task }: NormalizedServiceSpec, mounts: readonly Mount[]): readonly NormalizedNode[] {
-  const isOn = ({ id }: NormalizedNode, { source }: Mount): boolean =>
-    view.volumes.byName(source.replace("{{.Task.Slot}}", id)).some(({ nodeId }) => nodeId === id);
-  return view.nodes
-    .all()
-    .filter((node) => meetsPlacement(node, task.placement) && mounts.some((mount) => isOn(node, mount)));
 }
 
 /** What the user has to agree to: one line for each service. */

@@ -22,6 +22,7 @@ import { failedDeployment, withDeploymentState } from "../deployments.ts";
 import { liveService } from "../../../persistence/store/lookups.ts";
 import { awaitedGiver, unreleasedText } from "./data-handover.ts";
 import { failRollout } from "./port-holders.ts";
+import { whyNotRenewed } from "./global-renewal.ts";
 import type { ReachCheck } from "./reach-check.ts";
 import { hasStopped } from "./remove.ts";
 import { type Failure, type ServiceProgress, countText, serviceProgressOf } from "./service-progress.ts";
@@ -133,9 +134,9 @@ function watch(turn: Turn, step: NormalizedStep, created: Created): Verdict {
     updateStep(turn, step, { state: StepState.STARTED, message: reason });
     return { kind: "waiting", reason: reason === undefined ? count : compose(count, "; ", reason), taskId };
   }
-  // Only a task that the deployment starts renews a volume, and a global service may have lost its nodes since the plan.
-  if (standing.wanted === 0 && isGlobal(service.spec) && service.spec.task.volumeRenewal === turn.deployment.id)
-    return { kind: "waiting", reason: compose("no node can run it, so its anonymous volumes cannot be renewed") };
+  const isRenewing = isGlobal(service.spec) && service.spec.task.volumeRenewal === turn.deployment.id;
+  const unrenewed = isRenewing ? whyNotRenewed(turn.tx, service) : undefined;
+  if (unrenewed !== undefined) return { kind: "waiting", reason: compose(unrenewed) };
   const message = standing.warning === undefined ? count : compose(count, "; ", quoted(labeled(standing.warning)));
   updateStep(turn, step, { state: StepState.DONE, message });
   const isWatched = standing.steadyAtMs > turn.now || isResumed || isUpdateInProgress(service.updateStatus);

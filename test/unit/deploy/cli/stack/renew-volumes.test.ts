@@ -128,21 +128,25 @@ test("it is rejected for a global service until every node with its data can run
   assert.equal(taskOf(project, "web").renewsVolumes, true);
 });
 
-test("it fails if a global service loses its nodes after the plan", async (t) => {
-  const project = await globalProject(t);
-  const { client, fake } = project.cluster;
-  project.control = {
-    async *deployStack(...args) {
-      const pages = await Array.fromAsync(client.deployStack(...args));
-      if (!fake.view.deployments.all().every(hasEnded))
-        for (const id of NODES) fake.setAvailability(id, Availability.DRAIN, { force: true });
-      yield* pages;
-    },
-  };
-  const { code, err } = await project.tryUp("-V", "-y");
-  assert.equal(code, 1);
-  assert.match(err, /shop_web: no node can run it, so its anonymous volumes cannot be renewed/);
-});
+for (const [lost, reason] of [
+  [NODES, /shop_web: no node can run it, so its anonymous volumes cannot be renewed/],
+  [["n2"], /shop_web: node \S*2 cannot run it, so its anonymous volumes there cannot be renewed/],
+] as const)
+  test(`it fails if a global service loses ${lost.join(", ")} after the plan`, async (t) => {
+    const project = await globalProject(t);
+    const { client, fake } = project.cluster;
+    project.control = {
+      async *deployStack(...args) {
+        const pages = await Array.fromAsync(client.deployStack(...args));
+        if (!fake.view.deployments.all().every(hasEnded))
+          for (const id of lost) fake.setAvailability(id, Availability.DRAIN, { force: true });
+        yield* pages;
+      },
+    };
+    const { code, err } = await project.tryUp("-V", "-y");
+    assert.equal(code, 1);
+    assert.match(err, reason);
+  });
 
 test("after down, it renews the volumes that a global service left", async (t) => {
   const project = await globalProject(t);
