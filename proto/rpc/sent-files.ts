@@ -16,6 +16,8 @@ export interface LastSent {
   readonly changedAtMs: number;
   /** Absent if the content is the query's, or if the node has no list. */
   readonly files?: Entries | undefined;
+  /** The change that it could not apply, because it has no list and was not compared. */
+  readonly refusedAtMs?: number | undefined;
 }
 
 /** The answer to a query with edits: the names that a service has changed too. */
@@ -37,6 +39,8 @@ export interface SeedList {
   readonly replaced: readonly (readonly [name: string, isReplaced: boolean])[];
   /** The seed has only the edits, so it cannot fill a volume. */
   readonly isPartial: boolean;
+  /** The content hashes of the copies without a list that were checked for deletions. */
+  readonly compared?: readonly string[];
 }
 
 /** The name of the SeedList in the image. */

@@ -13,6 +13,7 @@ import type { VolumeSeed } from "../request.ts";
 import { type Directory, commitChange } from "./journal.ts";
 import { listOfSeed, sentFiles } from "./lists.ts";
 import { type Source, planChange } from "./plan.ts";
+import { noteRefusal } from "./refusal.ts";
 import { atName, statAt } from "./tree.ts";
 
 const FILES_SHOWN_MAX = 3;
@@ -35,9 +36,15 @@ export async function applyChange(directory: Directory, sent: Sent, signal: Abor
   if (layer === undefined || (await statAt(Buffer.from(join(layer, FILES_ENTRY))))?.isDirectory() !== true)
     throw fail('its project files are missing: run "tsswarm up" again');
   if (blocker !== undefined) throw fail(`${blocker} uses it: try again when that has ended`);
-  const { files, isPartial, replaced } = await listOfSeed(layer, signal);
+  const { compared = [], files, isPartial, replaced } = await listOfSeed(layer, signal);
   const after = new Map(files);
   const known = await sentFiles(volume);
+  const content = volume.record.labels[SEED_LABEL] ?? "";
+  // Its node may have been down during the comparison. Without a list, it would keep the files that the user deleted.
+  if (known === undefined && !["", seed.files?.content, ...compared].includes(content)) {
+    await noteRefusal(volume, change.atMs);
+    throw fail('its node has no record of what was sent: run "tsswarm up" again');
+  }
   const before = known ?? onlyRoot(after);
   const source = { files: join(layer, FILES_ENTRY), replaced };
   const plan = await planChange({ data, before, after }, source, signal);
@@ -45,7 +52,6 @@ export async function applyChange(directory: Directory, sent: Sent, signal: Abor
     throw fail(`a service has changed ${printNames(plan.conflicts)} too: run "tsswarm up" to choose a side`);
   const steps = await availableSteps(plan.steps, source);
   if (isPartial && steps.length < plan.steps.length) throw fail('it has missed earlier ones: run "tsswarm up" again');
-  const content = volume.record.labels[SEED_LABEL] ?? "";
   const journal = { atMs: change.atMs, steps, replaced, content, files: [...before], wasUnlisted: known === undefined };
   const outcome = { source: source.files, links: false, content: seed.files?.content ?? "", files: after };
   await commitChange(directory, { ...outcome, journal }, signal);

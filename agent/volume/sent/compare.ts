@@ -24,6 +24,7 @@ import { onlyRoot } from "./change.ts";
 import { type Directory, recover } from "./journal.ts";
 import { listOfSeed, sentFiles, storeList } from "./lists.ts";
 import { planEdits } from "./plan.ts";
+import { refusedAtOf } from "./refusal.ts";
 import { survey } from "./survey.ts";
 
 interface CompareDeps {
@@ -58,6 +59,7 @@ async function lastSent(deps: CompareDeps, query: DirectoryQuery, signal: AbortS
   return {
     content,
     changedAtMs: changedAtOf(volume.record),
+    refusedAtMs: await refusedAtOf(volume),
     files: content === query.content ? undefined : files && [...files],
   };
 }

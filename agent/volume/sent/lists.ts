@@ -30,8 +30,11 @@ export async function listOfSeed(layer: string, signal: AbortSignal): Promise<Se
   const stat = await statAt(Buffer.from(path));
   if (stat === undefined) return { files: [...(await listLayer(layer, signal))], replaced: [], isPartial: false };
   if (!stat.isFile() || stat.size > LIST_BYTES_MAX) throw invalid("the project files have an invalid list");
-  const isValid = ({ files, replaced }: SeedList): boolean =>
-    areEntries(files) && files.some(([name]) => name === "/") && replaced.every(([name]) => isListName(name));
+  const isValid = ({ compared = [], files, replaced }: SeedList): boolean =>
+    Array.isArray(compared) &&
+    areEntries(files) &&
+    files.some(([name]) => name === "/") &&
+    replaced.every(([name]) => isListName(name));
   return unpackJson(await readFile(path), isValid);
 }
 

@@ -13,6 +13,10 @@ export interface Copy {
   readonly content: string;
   /** As in Entry. */
   readonly gaps: ReadonlyMap<string, boolean>;
+  /** Empty if it has no list. */
+  readonly sent: FileList;
+  /** As in LastSent. */
+  readonly refusedAtMs?: number | undefined;
 }
 
 export interface Copies {

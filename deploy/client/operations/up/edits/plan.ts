@@ -77,7 +77,7 @@ async function planSeed(
     pending.length > 0
       ? pending.some(({ volumeSeed }) => volumeSeed?.files?.content === scanned.content)
       : merged.length === 0;
-  const isForAll = isUneven(directory, copies);
+  const isForAll = isUneven(directory, copies) || isRefused(directory, copies);
   if (isSent && replaced.length === 0 && !isForAll) return undefined;
   const isDecided = await checkUnlisted(directory, { copies, read, remembered: choices.remembered, scanned, zones });
   if (conflicts.length > 0 || !isDecided) return undefined;
@@ -104,6 +104,7 @@ async function planSeed(
     isForAll,
     scanned,
     sent: copies.sent,
+    compared: copies.all.flatMap(({ content, sent }) => (sent.size === 0 ? content : [])),
     gaps: gapsAfter(copies, zones),
     unlisted: choices.replace.map(nameOf).filter((name) => mayBeUnlisted(copies, name)),
     zones,
@@ -128,6 +129,11 @@ async function isUnchanged(directory: Directory, { content }: ScannedFiles): Pro
 function isUneven({ deployed }: Directory, { changedAtMs, laggingAtMs }: Copies): boolean {
   const isBrought = deployed.some(({ filesChange: { atMs = 0 } = {} }) => atMs >= changedAtMs && atMs > laggingAtMs);
   return laggingAtMs !== Infinity && !isBrought;
+}
+
+/** Whether a copy cannot apply the change that a service has. */
+function isRefused({ deployed }: Directory, { all }: Copies): boolean {
+  return deployed.some(({ filesChange }) => filesChange && all.some((copy) => copy.refusedAtMs === filesChange.atMs));
 }
 
 /** The mounts with the latest change, if no task has started with it yet, as for a service without replicas. */

@@ -17,7 +17,7 @@ export interface Seed {
   readonly replaced: readonly string[];
 }
 
-interface Sending {
+interface Sending extends Required<Pick<SeedList, "compared">> {
   readonly scanned: ScannedFiles;
   readonly sent: FileList;
   readonly edits: Edits;
@@ -34,7 +34,7 @@ interface Sending {
 /** Returns undefined if no enabled service would see the edits. */
 export async function seedOf(directory: Directory, sending: Sending): Promise<Seed | undefined> {
   const { scope, source, volume } = directory;
-  const { edits, gaps, isForAll, pending, scanned, sent, unlisted, zones } = sending;
+  const { compared, edits, gaps, isForAll, pending, scanned, sent, unlisted, zones } = sending;
   const replaced = [...zones.values()].filter(({ rule }) => rule === "replace").map(({ name }) => name);
   const isReplaced = (name: string): boolean => zoneOf(name, zones).rule === "replace";
   const touched = new Set([...edits.map(([name]) => name), ...replaced].flatMap((name) => [...selfAndParents(name)]));
@@ -56,6 +56,7 @@ export async function seedOf(directory: Directory, sending: Sending): Promise<Se
     files: [...withEdits(sent, edits)].map(([name, entry]) => [name, name === "/" ? { ...entry, gaps } : entry]),
     replaced: replaced.length === 0 ? [] : [...zones.keys()].map((name) => [name, isReplaced(name)]),
     isPartial,
+    compared,
   };
   const includes = (name: string): boolean => !isPartial || touched.has(name) || isReplaced(name);
   return {

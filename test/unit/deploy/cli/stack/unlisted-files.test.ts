@@ -15,6 +15,10 @@ const WRITTEN = { "uploads/1": "photo", "uploads/2": "photo" };
 async function loseList(project: BoundProject, volume: string): Promise<void> {
   await project.up();
   await project.down();
+  removeList(project, volume);
+}
+
+function removeList(project: BoundProject, volume: string): void {
   const dir = `${project.disk.dirOf(volume)}/..`;
   for (const name of readdirSync(dir).filter((each) => each.startsWith("image-files"))) rmSync(`${dir}/${name}`);
 }
@@ -115,4 +119,31 @@ test("a bind that the checkout lacked is asked about when it is first compared",
   await project.up("--replace=data/assets/b", "--yes");
   const { "compose.yml": _file, ...rest } = project.filesIn(ROOT);
   assert.deepEqual(rest, { "data/assets/a": "1", main: "2" });
+});
+
+test("a copy without a list that was not compared starts no task on a deleted file, until the next up", async (t) => {
+  const project = new BoundProject(t, { web: volumes }, FILES);
+  await project.up();
+  // Without replicas, the change reaches the copy later, as it does on a node that is down.
+  project.edit({ web: { volumes, deploy: { replicas: 0 } } });
+  rmSync(`${project.dir}/site/old`);
+  await project.up();
+  removeList(project, SITE);
+  await project.run(["service", "scale", "--detach", "shop_web=1"]);
+  const { fake } = project.cluster;
+  const errors = (): string =>
+    fake.view.tasks
+      .all()
+      .map(({ status }) => status.error)
+      .join();
+  for (let round = 0; round < 50 && !errors().includes("no record"); round += 1) {
+    if (!fake.run()) fake.step();
+    await project.disk.follow(fake);
+  }
+  assert.match(errors(), /no record of what was sent: run "tsswarm up" again/);
+  project.edit({ web: volumes });
+  assert.match(await refusal(project), /lacks .*\(old\)/);
+  await project.up("--replace=site/old", "--yes");
+  assert.deepEqual(project.filesIn(SITE), { page: "1" });
+  assert.match(await project.up(), /up to date/);
 });
