@@ -127,6 +127,16 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
     description: "Remove a Compose project from the cluster, except for its volumes",
     load: async () => (await import("./stack/up.ts")).addDown,
   },
+  {
+    name: "releases",
+    description: "List a stack's releases",
+    load: async () => (await import("./stack/releases.ts")).addReleases,
+  },
+  {
+    name: "rollback",
+    description: "Return a stack to an earlier release",
+    load: async () => (await import("./stack/rollback.ts")).addRollback,
+  },
   ...SHORT_FORMS,
   {
     name: "login",

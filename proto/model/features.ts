@@ -82,6 +82,15 @@ export const FEATURES: readonly Feature[] = [
   },
   { level: 5, what: "container_name", fields: ["TaskSpec.discovery.containerName?"], otherwise: "leave out at first" },
   STACK_PROJECTS,
+  // If an older manager drops them, the earlier releases can no longer be restored, and the next leader records the stack.
+  {
+    level: 5,
+    what: "the releases of a stack",
+    fields: ["StackVersion.note?", "StackVersion.services", "StackVersion.state?", "StackVersion.restores?"],
+    otherwise: "store",
+  },
+  // An older leader would run an old migration.
+  { level: 5, what: "a rollback of a stack with jobs", fields: ["DeploymentStep.halts?"], otherwise: "refuse" },
   // If an older manager drops it, scaling up again only needs the mount option per-node.
   {
     level: 5,

@@ -26,8 +26,7 @@ export function addDeploy(noun: Command, context: Context): void {
 }
 
 export function addDeployOptions(command: Command): Command {
-  return command
-    .option("-d, --detach", "Exit immediately instead of waiting for the stack services to converge")
+  return addReleaseOptions(command)
     .option(
       "--expires <duration>",
       'Remove the stack with its volumes and images this long after its last deploy (s|m|h|d, or "never")',
@@ -35,6 +34,14 @@ export function addDeployOptions(command: Command): Command {
     )
     .option("--force-expiry", "Allow --expires for an existing stack, which schedules its data for deletion")
     .option("--no-rollback", "Do not roll back the stack if the deploy fails")
+    .option("--with-registry-auth", "Send registry authentication details to Swarm agents");
+}
+
+/** The flags of every command that makes a release through a deploy. */
+export function addReleaseOptions(command: Command): Command {
+  return command
+    .option("-d, --detach", "Exit immediately instead of waiting for the stack services to converge")
+    .option("-m, --message <string>", "Describe the release")
     .option("--plan", "Show the steps of the deploy in order, without applying them")
     .option("-q, --quiet", "Suppress progress output")
     .addOption(showValuesOption())
@@ -43,7 +50,6 @@ export function addDeployOptions(command: Command): Command {
       "Fail if the deploy takes longer than this (ms|s|m|h) (default 10m, longer for rolling updates)",
       timeoutOf,
     )
-    .option("--with-registry-auth", "Send registry authentication details to Swarm agents")
     .option("-y, --yes", "Do not ask before data is replaced or left behind, or data or a route loses its protection");
 }
 
@@ -81,4 +87,9 @@ function lifetimeOf(text: string): number {
   const ms = Math.round((durationNs(text, "compose") ?? 0) / NS_PER_MS);
   if (text === "never" || (ms >= LIFETIME_MS.min && ms <= LIFETIME_MS.max)) return ms;
   throw invalid('it must be a duration from 1s to 365d, such as 3d or 12h, or "never"');
+}
+
+export function releaseNumberOf(text: string): number {
+  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
+  throw invalid('it must be a number that "tsswarm releases" lists');
 }

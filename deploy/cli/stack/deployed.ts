@@ -1,13 +1,12 @@
 // `tsswarm stack config --deployed`: prints the files that the managers store for a stack.
 
 import { invalid, notFound } from "../../../proto/base/errors.ts";
-import { printTimestamp } from "../../../proto/base/timestamp.ts";
 import { asWarning } from "../../../proto/base/warning.ts";
 import type { StoredSource } from "../../../proto/gen/stack-versions.ts";
 import type { ValueOptions } from "../../../proto/model/service/hidden-values.ts";
-import { type DeployedVersion, differenceLines, stackVersions } from "../../client/operations/stack/versions.ts";
+import { differenceLines, stackVersions } from "../../client/operations/stack/versions.ts";
 import { type Context, inform, print, warnAll } from "../context.ts";
-import { type Columns, printList } from "../format/list.ts";
+import { showReleases } from "./releases.ts";
 
 export interface DeployedFlags extends ValueOptions {
   readonly deployed?: string;
@@ -16,35 +15,22 @@ export interface DeployedFlags extends ValueOptions {
   readonly stackVersion?: number;
 }
 
-const COLUMNS: Columns = [
-  ["VERSION", "Version"],
-  ["DEPLOYED", "Deployed"],
-  ["AUTHOR", "Author"],
-  ["OUTCOME", "Outcome"],
-  ["NOTE", "Note"],
-];
-
 export async function showDeployed(context: Context, name: string, flags: DeployedFlags): Promise<void> {
+  if (flags.history === true) return showReleases(context, name, {});
   const { showValues, stackVersion: version = 0 } = flags;
   const { differences, source, versions } = await stackVersions(context, { name, showValues, version });
   if (versions.length === 0)
-    throw notFound(
-      `stack ${name} has no stored file: "tsswarm stack deploy" stores it, if every manager runs 0.4.0 or later`,
-    );
-  if (flags.history === true) {
-    printList(context, { rows: versions.map(rowOf), columns: COLUMNS, id: "Version" }, {});
-    return;
-  }
+    throw notFound(`stack ${name} has no stored file: "tsswarm up" and "tsswarm stack deploy" store it`);
   const shown = versions.find(({ isCurrent, number }) => (version === 0 ? isCurrent : number === version));
   if (shown === undefined || source === undefined)
     throw notFound(
-      `the file of stack ${name} is not available, because ${shown?.missing ?? "no stored deploy has completed"}: --history lists the versions`,
+      `the file of stack ${name} is not available, because ${shown?.missing ?? "no stored deploy has completed"}: see "tsswarm releases ${name}"`,
     );
   const data = selectedFile(source, flags.composeFile);
   if (context.stdout.isTTY === true) print(context, Buffer.from(data).toString());
   else context.stdout.write(data);
   const variables = source.variables.filter(({ isSet }) => isSet).map((each) => each.name);
-  inform(context, `Version ${shown.number}, deployed by ${shown.author} with "${commandOf(source)}"`);
+  inform(context, `Release ${shown.number}, deployed by ${shown.author} with "${commandOf(source)}"`);
   if (variables.length > 0) inform(context, `Variables that were set: ${variables.join(", ")}`);
   if (versions[0]?.outcome === "deploying")
     warnAll(context, [asWarning("stack-drift", `a deploy of stack ${name} is in progress`)]);
@@ -55,18 +41,6 @@ export async function showDeployed(context: Context, name: string, flags: Deploy
         ["the running stack differs from this file:", ...differences.flatMap(differenceLines)].join("\n  "),
       ),
     ]);
-}
-
-function rowOf({
-  atMs,
-  author,
-  isCurrent,
-  missing,
-  number,
-  outcome,
-}: DeployedVersion): Readonly<Record<string, string>> {
-  const Note = [isCurrent && "current", missing !== undefined && `no file: ${missing}`].filter(Boolean).join(", ");
-  return { Version: String(number), Deployed: printTimestamp(atMs), Author: author, Outcome: outcome, Note };
 }
 
 /** Files are not concatenated, because `stack deploy` may read only the first document. */

@@ -6,7 +6,7 @@ import { invalid } from "../../../proto/base/errors.ts";
 import { type Context, print, warn } from "../context.ts";
 import { FORMAT_HELP, filterOption, showValuesOption } from "../options.ts";
 import type { TaskListOptions } from "../service/tasks.ts";
-import { addDeploy } from "./deploy-flags.ts";
+import { addDeploy, releaseNumberOf } from "./deploy-flags.ts";
 import type { DeployedFlags } from "./deployed.ts";
 import { type FileOptions, addComposeFile, addFileOptions, sourceOf } from "./files.ts";
 
@@ -88,11 +88,6 @@ export function addStack(command: Command, context: Context): void {
     );
 }
 
-function versionOf(text: string): number {
-  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
-  throw invalid("it must be a number that --history lists");
-}
-
 function addConfig(stack: Command, context: Context): void {
   addFileOptions(addComposeFile(stack.command("config")), [])
     .description("Outputs the final config file, after doing merges and interpolations")
@@ -103,8 +98,8 @@ function addConfig(stack: Command, context: Context): void {
         "Print the file that a stack was deployed from; -c selects one of several",
       ).conflicts(["envFile", "profile"]),
     )
-    .addOption(new Option("--history", "With --deployed, list the stored versions").conflicts("stackVersion"))
-    .option("--stack-version <uint>", "With --deployed, print this version", versionOf)
+    .addOption(new Option("--history", "With --deployed, list the releases").conflicts("stackVersion"))
+    .option("--stack-version <uint>", "With --deployed, print the file of this release", releaseNumberOf)
     .addOption(showValuesOption())
     .action(async (options: FileOptions & DeployedFlags) => {
       if (options.deployed !== undefined)

@@ -8,6 +8,13 @@ export { type NodeUpdate, updateNode } from "./node/update.ts";
 export { type OperationCancellation, cancelOperation } from "./operation/cancel.ts";
 export type { OperationProgress } from "./operation/follow.ts";
 export { type OperationWait, waitForOperations } from "./operation/wait.ts";
+export { listReleases } from "../queries/releases.ts";
+export {
+  type StackRollbackPlan,
+  type StackRollbackRequest,
+  planRollbackStack,
+  rollbackStack,
+} from "./release/rollback.ts";
 export { setRouteMaintenance } from "./route/maintenance-mode.ts";
 export type { ServiceProgress } from "./service/change.ts";
 export { type SteerRequest, rebalanceServices, removeService, steerUpdate } from "./service/control.ts";

@@ -60,6 +60,8 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getService",
   "listRevisions",
   "getStackVersions",
+  "listReleases",
+  "exportRelease",
   "listRoutes",
   "getRouteCa",
   "listTasks",

@@ -141,6 +141,9 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     removeStack: async (request, context) => control.removeStack(stack(request), context),
     cancelDeployment: async (request, context) => control.cancelDeployment(stack(request), context),
     getStackVersions: async (request, context) => control.getStackVersions(stack(request), context),
+    async *exportRelease(request, context) {
+      yield* control.exportRelease(stack(request), context);
+    },
     postponeExpiry: async (request, context) => control.postponeExpiry(stack(request), context),
 
     logs: (request, context) => logs({ ...lookups, logAccess: logAccess(view, user) }, request, context),

@@ -206,7 +206,7 @@ export const deployment: Mask<Deployment> = maskOf<Deployment>()(
 
 export const step: Mask<DeploymentStep> = maskOf<DeploymentStep>()(
   [
-    ...(["id", "deploymentId", "position", "kind", "action", "name", "objectId", "after", "state"] as const),
+    ...(["id", "deploymentId", "position", "kind", "action", "name", "objectId", "after", "state", "halts"] as const),
     ...(["afterStart", "previousRevision", "runningBefore", "specVersion", "versionBefore", "labelsBefore"] as const),
   ],
   {

@@ -11,7 +11,8 @@ import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
 import type { Figures, StatsMessage, Traffic, Usage } from "../../../proto/gen/figures.ts";
 import type { FileDetails, ListFilesResponse, VersionUse } from "../../../proto/gen/files.ts";
 import { type Service, Task } from "../../../proto/gen/objects.ts";
-import type { DeploymentProgress } from "../../../proto/gen/stacks.ts";
+import type { ListReleasesResponse, Release } from "../../../proto/gen/releases.ts";
+import type { DeploymentProgress, ReleaseNote } from "../../../proto/gen/stacks.ts";
 import type {
   ClusterVolume,
   ListClusterVolumesResponse,
@@ -116,6 +117,25 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
     }),
   listRevisions: (reader) =>
     maskOf<Control.ListRevisionsResponse>()([], { revisions: each(visible("revision", reader)) }),
+  listReleases: () =>
+    maskOf<ListReleasesResponse>()([], {
+      releases: each(
+        maskOf<Release>()(
+          [
+            "stack",
+            "number",
+            "createdAtMs",
+            "author",
+            "outcome",
+            "isRunning",
+            "revertedBy",
+            "isRollbackTarget",
+            "images",
+          ],
+          { note: maskOf<ReleaseNote>()(["action", "message", "commit", "isDirty"], {}) },
+        ),
+      ),
+    }),
   listRoutes: ({ user, view }) =>
     listedRoutes(({ serviceId }) => owns(user, view.services.get(serviceId)?.spec.labels)),
   listAlerts: listedAlerts,

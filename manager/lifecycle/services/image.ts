@@ -51,10 +51,10 @@ function withDigestAfter(requested: NormalizedServiceSpec, { before, isResolved 
 /** Throws FailedPrecondition if the rollback would start tasks that cannot get their image. */
 export function checkRollbackImage(
   { whyImageIsLost }: RollbackDeps,
-  { from, to }: { readonly from: NormalizedServiceSpec; readonly to: NormalizedServiceSpec },
+  { from, to }: { readonly from: NormalizedServiceSpec | undefined; readonly to: NormalizedServiceSpec },
 ): void {
   const { container } = to.task;
-  const mounted = new Set(imagesOf(from.task.container).map(imageDigestOf));
+  const mounted = new Set(from && imagesOf(from.task.container).map(imageDigestOf));
   for (const image of container.mounts.map(mountedImageOf)) {
     const lost = image.files && !mounted.has(image.imageDigest) ? whyImageIsLost?.(image) : undefined;
     if (lost !== undefined)
@@ -62,7 +62,7 @@ export function checkRollbackImage(
         `service ${to.name} cannot roll back to that version of ${image.files?.path}: ${lost}. Restore it locally and run "tsswarm up"`,
       );
   }
-  if (imageDigestOf(container) === imageDigestOf(from.task.container)) return;
+  if (from !== undefined && imageDigestOf(container) === imageDigestOf(from.task.container)) return;
   const reason = whyImageIsLost?.(container);
   if (reason === undefined) return;
   throw preconditionError(

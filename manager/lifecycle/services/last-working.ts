@@ -35,6 +35,11 @@ export function mayReturn(tx: ReadTx, { id, specVersion, updateStatus: status }:
   return !tx.tasks.byService(id).some((task) => task.specVersion === specVersion && isFailed(task.status.state));
 }
 
+/** Whether the update to the current spec has stopped because its tasks fail. */
+export function hasFailed({ updateStatus: status }: NormalizedService): boolean {
+  return isPaused(status) && status.failedSlots.length > 0;
+}
+
 export function makesSameTasks(a: NormalizedServiceSpec, b: NormalizedServiceSpec): boolean {
   return equalValues(a.task, b.task) && equalValues(a.endpoint.ports, b.endpoint.ports) && sameRouteTargets(a, b);
 }

@@ -48,19 +48,24 @@ interface PrepareOptions {
   readonly before?: NormalizedServiceSpec | undefined;
   /** False if the client may have sent the stored digest back with another image name. */
   readonly isResolved?: boolean;
+  /** The spec is a stored one, so a setting that it lacks is removed instead of kept. */
+  readonly isStored?: boolean;
 }
 
 /** Keeps the settings that the client left out. References stay names. Throws InvalidArgument for an invalid spec. */
 export function preparedSpec(
   view: ReadTx,
   request: SpecRequest,
-  { before, isResolved = true }: PrepareOptions,
+  { before, isResolved = true, isStored = false }: PrepareOptions,
 ): NormalizedServiceSpec {
   if (request.spec === undefined) throw fieldError("spec", "a service needs a spec");
   if (before?.task.oneOff !== undefined)
     throw fieldError("spec", `${before.name} is a one-off command, which can be removed but not changed`);
   const kept = withEarlierImages(
-    withKeptSettings(withRenewalOf(withoutKeptVolumes(normalizeServiceSpec(request.spec)), before), before),
+    withKeptSettings(
+      withRenewalOf(withoutKeptVolumes(normalizeServiceSpec(request.spec)), before),
+      isStored ? undefined : before,
+    ),
     before,
   );
   // An invalid policy must not pass for the empty one, which removes autoscaling.

@@ -34,27 +34,31 @@ export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }:
   checkNotSplit(tx, { before: service, spec });
   checkNoCopyDropped(tx, service, spec);
   checkOnlyWriter({ before: { view: tx, service }, after: { view: tx, service: { ...service, spec } } }, []);
-  checkSameFiles({ service, to: spec });
+  const [path] = otherFilesOf({ service, to: spec });
+  if (path !== undefined)
+    throw new SwarmError(
+      "FailedPrecondition",
+      `that version of service ${to.name} had other files in ${path}: check them out, and run "tsswarm up"`,
+    );
   checkRollbackImage(deps, { from: service.spec, to: spec });
   return spec;
 }
 
-/** Only a deployment undoes the edits that it sent. What `--replace` sent counts as data, which a rollback leaves alone. */
-function checkSameFiles({ service, to }: Rollback): void {
-  for (const mount of service.spec.task.container.mounts) {
+/**
+ * The writable directories that had other files in that version. Only a deployment undoes the edits that it sent. What
+ * `--replace` sent counts as data, which a rollback leaves alone.
+ */
+export function otherFilesOf({ service, to }: Rollback): readonly string[] {
+  return service.spec.task.container.mounts.flatMap((mount) => {
     const { filesChange: now, volumeLabels } = mount;
     const earlier = to.task.container.mounts.find(
       ({ source, target }) => source === mount.source && target === mount.target,
     );
     const path = volumeLabels[DIRECTORY_LABEL];
-    if (path === undefined || earlier === undefined || (now ?? earlier.filesChange) === undefined) continue;
+    if (path === undefined || earlier === undefined || (now ?? earlier.filesChange) === undefined) return [];
     const isSame = earlier.volumeSeed?.files?.content === mount.volumeSeed?.files?.content;
-    if (!isSame && (now?.replaces !== true || (earlier.filesChange?.atMs ?? 0) > now.atMs))
-      throw new SwarmError(
-        "FailedPrecondition",
-        `that version of service ${to.name} had other files in ${path}: check them out, and run "tsswarm up"`,
-      );
-  }
+    return !isSame && (now?.replaces !== true || (earlier.filesChange?.atMs ?? 0) > now.atMs) ? path : [];
+  });
 }
 
 /** Returns undefined if the rollback is possible. */

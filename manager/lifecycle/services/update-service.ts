@@ -36,7 +36,8 @@ import { withKeptVariables } from "../../mechanisms/validation/secret-variables.
 import { checkKeptProtection, routeLossesOfUpdate } from "./route-protection.ts";
 import { checkNumber, fieldError } from "../../mechanisms/validation/fields.ts";
 import { checkNoTaskHeld } from "./held-tasks.ts";
-import { lastWorkingSpec, makesSameTasks } from "./last-working.ts";
+import { revertedReleaseOf } from "./rolled-back.ts";
+import { hasFailed, lastWorkingSpec, makesSameTasks } from "./last-working.ts";
 import { checkCanaryBase, checkedRollback } from "./rollback-checks.ts";
 import { type ServiceDeps, type ServiceWrite, commitService, findService } from "./services.ts";
 import { checkServiceData } from "./check-data.ts";
@@ -225,6 +226,12 @@ function rollbackChange(tx: ReadTx, service: NormalizedService, { rollbackTo = 0
   const { name } = service.spec;
   if (rollbackTo === 0) {
     if (service.previousSpec === undefined) throw preconditionError(`service ${name} does not have a previous spec`);
+    const isChange = !makesSameTasks(service.previousSpec, service.spec);
+    const reverted = isChange ? revertedReleaseOf(tx, service.previousSpec) : undefined;
+    if (reverted !== undefined)
+      throw preconditionError(
+        `the previous spec of service ${name} is from release ${reverted.number}, which was rolled back: to return to it anyway, add --to ${reverted.revision}`,
+      );
     return { spec: service.previousSpec, action: "rollback", isRollback: true };
   }
   const kept = revisionsOf(tx, service.id);
@@ -263,8 +270,8 @@ function changedService(
   const isMidUpdate = sameTasks && !isRollback && (isUpdateInProgress(status) || isPaused(status));
   const replacesCanary = canary > 0 && (status?.canary ?? 0) > 0;
   const baseline = (replacesCanary ? workingSpecOf(service) : undefined) ?? lastWorkingSpec(tx, service, tx.atMs);
-  // Rolling back a canary must return to its baseline, never to an earlier canary.
-  const target = replacesCanary || splitsTraffic === true ? baseline : undefined;
+  // Rolling back a canary must return to its baseline, never to an earlier canary, and no rollback to a failed version.
+  const target = replacesCanary || splitsTraffic === true || (hasFailed(service) && !sameTasks) ? baseline : undefined;
   const previousSpec = (isMidUpdate ? withTasksOf(spec, service.previousSpec) : target) ?? service.spec;
   const ran = isMidUpdate ? service.workingSpec : baseline;
   // Setting --allow-metadata leaves `inheritsMetadata` in place, because a rollback of that update must restore the

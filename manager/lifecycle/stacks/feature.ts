@@ -13,7 +13,10 @@ import { type Audit, auditExpiries } from "./expiry-audit.ts";
 import { type StackDeps, deployStack, removeStack, cancelDeployment } from "./requests/stacks.ts";
 import { watchDeployment } from "./requests/watch.ts";
 import { asHandler, paged } from "../../mechanisms/calls/handlers.ts";
-import { getStackVersions } from "./stored-files.ts";
+import { exportRelease } from "./releases/export.ts";
+import { listReleases } from "./releases/history.ts";
+import { ReleasePass } from "./releases/pass.ts";
+import { getStackVersions } from "./releases/stored-files.ts";
 import { postponeExpiry } from "../services/ownership/stack-expiry.ts";
 import { listStackVolumes } from "./volumes.ts";
 import type { AlertCheck } from "../../mechanisms/registration/alert-check.ts";
@@ -26,7 +29,7 @@ export function passes(deps: PassBasics & RollbackDeps & NodeReports): StagedPas
   const { newId } = deps;
   return {
     // A deploy stores its registry credentials once, and the services need them before their tasks are created.
-    deploys: [new DeployPass(newId, deps), new CredentialsPass(newId)],
+    deploys: [new DeployPass(newId, deps), new CredentialsPass(newId), new ReleasePass(newId)],
     expiry: [new ExpiryPass(newId), new DeletionPass(newId)],
   };
 }
@@ -43,6 +46,8 @@ export function handlers(deps: StackDeps): FeatureHandlers {
     cancelDeployment: (request, context) => cancelDeployment(deps, request, context),
     watchDeployment: (request, { signal }) => watchDeployment(store, request, signal),
     getStackVersions: asHandler((request) => getStackVersions(store.view(), request)),
+    listReleases: paged(deps.clock, (request) => listReleases(store.view(), request)),
+    exportRelease: paged(deps.clock, (request) => [...exportRelease(deps, store.view(), request)]),
     postponeExpiry: ({ stack }) => store.update((tx) => postponeExpiry(tx, stack)).then(() => ({})),
     listStackVolumes: paged(deps.clock, (request) => listStackVolumes(store.view(), request)),
   };

@@ -67,6 +67,11 @@ export function withRollbackSpec(tx: WriteTx, step: NormalizedStep): NormalizedS
   return { ...remembered, specInterrupted: service.spec, pauseInterrupted };
 }
 
+/** The deploy's release names the revision before the step has created it. */
+export function revisionIdOf({ id }: NormalizedStep): string {
+  return `${id}-revision`;
+}
+
 /** Returns the step with the fields needed to track and undo it. */
 export function writeService(writer: Writer, step: NormalizedStep): NormalizedStep {
   const { tx } = writer;
@@ -84,7 +89,8 @@ export function writeService(writer: Writer, step: NormalizedStep): NormalizedSt
   const service = before === undefined ? created(writer, step, spec) : unpaused(tx, withSpec(tx, before, spec));
   takeClaims(writer, service, ({ state }) => state === StepState.WAITING);
   checkAgainstCluster(tx, { id: service.id, spec }, before);
-  put(writer, takeMaintenanceMode(tx, writer.deployment.id, service), "stack deploy");
+  const written = takeMaintenanceMode(tx, writer.deployment.id, step.halts === true ? halted(service) : service);
+  put({ ...writer, newId: () => revisionIdOf(step) }, written, "stack deploy");
   return { ...remembered, sentFiles, objectId: service.id, specVersion: service.specVersion, backups: spec.backups };
 }
 

@@ -9,6 +9,7 @@ import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { type Pass, type StepResult, visit } from "../passes/pass.ts";
 import type { StoreEvent } from "../../persistence/store/events.ts";
 import { slotKey, parseSlotKey } from "../../persistence/store/slot-name.ts";
+import { surplusRevisions } from "../../persistence/store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 import { type HistoryLimits, historyLimits, expiredTasks, slotsSharing } from "./task-history.ts";
 import { isTerminated, wasAssigned } from "./slots.ts";
@@ -104,7 +105,7 @@ function isDeletable(tx: ReadTx, task: NormalizedTask): boolean {
 
 function reapService(tx: WriteTx, id: string, limit: number): StepResult {
   if (tx.services.get(id)?.pendingDelete !== true || tx.tasks.byService(id).length > 0) return 1;
-  const revisions = tx.revisions.byService(id).map((revision) => ({ id: revision.id }));
+  const revisions = surplusRevisions(tx, id, 0).map((revision) => ({ id: revision.id }));
   if (!tx.fits(limit, [{ id }, ...revisions])) return "full";
   for (const revision of revisions) tx.revisions.remove(revision.id);
   tx.services.remove(id);

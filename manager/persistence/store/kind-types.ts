@@ -133,7 +133,10 @@ export interface Types {
     readonly object: NormalizedStep;
     readonly lookups: { readonly byDeployment: string; readonly byObject: string; readonly byFollowed: string };
   };
-  readonly stackVersion: { readonly object: NormalizedStackVersion; readonly lookups: { readonly byStack: string } };
+  readonly stackVersion: {
+    readonly object: NormalizedStackVersion;
+    readonly lookups: { readonly byStack: string; readonly byRevision: string };
+  };
   readonly stackProject: { readonly object: NormalizedStackProject; readonly lookups: { readonly byStack: string } };
   readonly expiration: { readonly object: NormalizedExpiry; readonly lookups: { readonly byStack: string } };
   readonly userCa: { readonly object: NormalizedUserCa; readonly lookups: unknown };

@@ -259,7 +259,13 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
   stackVersion: {
     message: StackVersion,
     normalize: withMeta,
-    lookups: { byStack: by(({ stack }) => stack) },
+    lookups: {
+      byStack: by(({ stack }) => stack),
+      byRevision: byEach({
+        keyOf: ({ services }) => services.map(({ revisionId }) => revisionId),
+        isSame: (a, { b }) => a.services === b.services,
+      }),
+    },
     secrets: { source: "never shown", fingerprints: "never shown" },
   },
   stackProject: {

@@ -11,7 +11,6 @@ export { Omission, Outcome };
 
 export type NormalizedStackVersion = StackVersion & { readonly meta: Meta };
 
-export const VERSIONS_MAX = 10;
 export const STORED_BYTES_MAX: Readonly<Record<"source" | "stack" | "deployer" | "cluster", number>> = {
   source: 256 * 1_024,
   stack: 1_048_576,
@@ -20,7 +19,7 @@ export const STORED_BYTES_MAX: Readonly<Record<"source" | "stack" | "deployer" |
 };
 
 export const OMISSION_TEXTS: Readonly<Partial<Record<Omission, string>>> = {
-  [Omission.NOT_SENT]: "an older client or manager took part in the deploy",
+  [Omission.NOT_SENT]: "it was deployed by Docker's client or by an older release",
   [Omission.TOO_LARGE]: "the files are larger than 256 KiB",
   [Omission.CLUSTER_FULL]: "the cluster's 32 MiB for stack files, or the deployer's 8 MiB, are in use",
   [Omission.NOT_IN_BACKUP]: "the cluster was restored from a backup without secrets",

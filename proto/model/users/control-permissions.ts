@@ -104,6 +104,8 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   removeStack: ["deploy", "stack rm", "stacks"],
   cancelDeployment: ["deploy", "stack cancel", "stacks"],
   getStackVersions: ["deploy", "stack config --deployed", "stacks"],
+  listReleases: "view",
+  exportRelease: ["deploy", "rollback", "stacks"],
   postponeExpiry: ["deploy", "stack deploy", "stacks"],
   watchDeployment: "view",
   listTasks: "view",

@@ -9,6 +9,8 @@ export const SERVICES: WarningTable = {
       "The network carries the same traffic without it, and options that would block traffic are rejected.",
     "log-option-ignored": "The option tunes or labels the log, whose lines are still stored.",
     "logs-without-redis": "The lines stay on the nodes, where `service logs` reads them.",
+    "script-not-rolled-back": "An old migration must not run against the new schema, and the script has done its work.",
+    "data-not-rolled-back": "Rewinding data would lose later writes, so a rollback restores only the services.",
     "route-protection-kept": "Keeping a password or an allow-list through a rollback is the safe outcome.",
     "sidecar-follows": "A sidecar lives with the task whose network it shares, as its file says.",
     "rebalance-skips": "Leaving tasks with their data is the safe outcome.",

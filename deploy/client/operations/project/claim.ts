@@ -31,9 +31,10 @@ export async function claimOf(
 /** Adds the project to a deploy's options. It asks the managers first, so that nothing is built for another's stack. */
 export async function withCheckedProject(
   client: OperationClient,
-  source: Source,
+  source: Source & Pick<DeployOptions, "project">,
   options: Partial<DeployOptions>,
 ): Promise<Partial<DeployOptions>> {
+  if (source.project !== undefined) return { ...options, project: source.project };
   const project = await claimOf(client, source);
   // Without services the files are invalid, and the error that loading them gives is more useful.
   if (project !== undefined && project.services.length > 0)

@@ -3,6 +3,7 @@
 import { hasReason, invalid } from "../../../../proto/base/errors.ts";
 import { systemRandom } from "../../../../proto/base/random.ts";
 import type { WarningText } from "../../../../proto/base/warning.ts";
+import type { ProjectClaim } from "../../../../proto/gen/stack-projects.ts";
 import type { PlannedStep } from "../../../../proto/gen/stacks.ts";
 import { newId } from "../../../../proto/model/ids.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
@@ -12,6 +13,7 @@ import { type ValueOptions, shownDifferences } from "../../../../proto/model/ser
 import { detachedDeployWarnings } from "../../../../proto/model/volume/schedule-end.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { withCheckedProject } from "../project/claim.ts";
+import { releaseNoteOf } from "../release/note.ts";
 import type { ImageKept } from "../service/images.ts";
 import { prepareUp } from "../up/prepare.ts";
 import { replacementText } from "../up/choices.ts";
@@ -29,6 +31,14 @@ export interface StackDeployRequest extends StackTarget, StackOptions, ExpiryOpt
   readonly rollback?: boolean | undefined;
   /** The version of the stack's files that was edited, or 0 for none. The deploy fails if another is current. */
   readonly replaces?: number | undefined;
+  /** Describes the release. */
+  readonly message?: string | undefined;
+  /** @internal A stack that is deployed as it is, instead of files. `exportRelease` provides it. */
+  readonly prepared?: PreparedStack | undefined;
+  /** @internal For a deploy without files, the project in whose directory the user is. `stackHere` provides it. */
+  readonly project?: ProjectClaim | undefined;
+  /** @internal What the list of releases shows as the command. */
+  readonly action?: string | undefined;
   /** Asked before data is replaced, left behind or left without its backups or replicas, and throws to refuse. Without it, such a deploy fails. */
   readonly confirm?: ((question: string) => Promise<void>) | undefined;
 }
@@ -40,9 +50,9 @@ export async function planStack(
   onProgress: OnProgress<ImageKept | FilesStored | ExpiryEvent>,
 ): Promise<{ readonly steps: readonly PlannedStep[]; readonly dataChanges?: string }> {
   const checked = await withCheckedProject(client, request, await checkedExpiry(client, request));
-  const { logins, replacements = [], spec } = await prepare(client, { ...request, plan: true }, onProgress);
+  const { logins, redeploy, replacements = [], spec } = await prepare(client, { ...request, plan: true }, onProgress);
   const { ignore = [], prune = false, replaces } = request;
-  const options = { ...checked, logins, ignore, prune, replaces, dryRun: true };
+  const options = { ...checked, logins, ignore, prune, redeploy, replaces, dryRun: true };
   const response = await sendStack(client, spec, options, onProgress);
   reportExpiry(onProgress, request.name, response);
   reportWarnings(onProgress, replacements.map(replacementText));
@@ -59,13 +69,13 @@ export async function deployStack(
 ): Promise<StackResult> {
   const { name, detach = false, ignore = [], prune = false, rollback = true, timeoutMs = 0 } = request;
   const checked = await withCheckedProject(client, request, await checkedExpiry(client, request));
+  const note = await releaseNoteOf(client, request);
   const prepared = await prepare(client, { ...request, plan: false }, onProgress);
-  const { builtImages = [], logins, replacements = [], source, spec, unchecked } = prepared;
+  const { builtImages = [], logins, redeploy, replacements = [], source, spec, unchecked } = prepared;
   const specs = spec.services.map((service) => normalizeServiceSpec(service.spec));
   const ifRolledBack = detach ? await rollbackWarningsOf(client, name, specs) : [];
   const requestId = newId(systemRandom);
-  const dataChanges =
-    replacements.length === 0 ? undefined : await confirmDataChanges(client, { spec, logins, replacements }, request);
+  const dataChanges = replacements.length === 0 ? undefined : await confirmDataChanges(client, prepared, request);
   const options = {
     ...checked,
     builtImages,
@@ -75,13 +85,15 @@ export async function deployStack(
     timeoutMs,
     logins,
     source,
+    note,
+    redeploy,
     replaces: request.replaces,
     noRollback: !rollback,
   };
   const response = await sendStack(client, spec, { ...options, requestId }, onProgress).catch(
     async (error: unknown) => {
       if (!hasReason(error, "data-changes")) throw error;
-      const confirmed = await confirmDataChanges(client, { spec, logins }, request);
+      const confirmed = await confirmDataChanges(client, { ...prepared, replacements: [] }, request);
       return sendStack(client, spec, { ...options, requestId, dataChanges: confirmed }, onProgress);
     },
   );
@@ -96,6 +108,7 @@ export async function deployStack(
     {
       name,
       requestId,
+      release: response.release,
       detach,
       published,
       routed,
@@ -121,9 +134,10 @@ async function rollbackWarningsOf(
 
 async function prepare(
   client: OperationClient,
-  request: PrepareRequest,
+  request: PrepareRequest & Pick<StackDeployRequest, "prepared">,
   onProgress: OnProgress<ImageKept | FilesStored>,
 ): Promise<PreparedStack> {
+  if (request.prepared !== undefined) return request.prepared;
   const builds = request.build !== undefined || request.basedOn?.build === true;
   const renamesImages = builds && (await willExpire(client, request));
   return (request.up === true ? prepareUp : prepareStack)(client, { ...request, renamesImages }, onProgress);
@@ -132,14 +146,21 @@ async function prepare(
 /** Returns the changes of the data's location that the user has agreed to, if the deploy has any. */
 async function confirmDataChanges(
   client: OperationClient,
-  { logins, replacements = [], spec }: Omit<PreparedStack, "unchecked">,
+  { logins, redeploy, replacements = [], spec }: PreparedStack,
   { confirm, ignore = [], prune = false }: StackDeployRequest,
 ): Promise<string | undefined> {
   if (confirm === undefined && replacements.length > 0) throw invalid("replacing a directory needs the option confirm");
   if (confirm === undefined) return undefined;
-  const { dataChanges } = await sendStack(client, spec, { logins, ignore, prune, dryRun: true }, () => undefined);
+  const { dataChanges } = await sendStack(
+    client,
+    spec,
+    { logins, ignore, prune, redeploy, dryRun: true },
+    () => undefined,
+  );
   if (dataChanges !== undefined)
-    await confirm(`This deploy changes where data is stored, or how data or a service is protected:\n${dataChanges}`);
+    await confirm(
+      `This deploy changes where data is stored or how something is protected, or undoes a rollback:\n${dataChanges}`,
+    );
   if (replacements.length > 0) await confirm(replacements.map(replacementText).join("\n"));
   return dataChanges;
 }

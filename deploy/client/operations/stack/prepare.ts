@@ -39,7 +39,7 @@ export interface StackOptions extends StackSource, ImageOptions {
 
 export type PrepareRequest = StackOptions & ExpiryOptions & { readonly name: string; readonly plan: boolean };
 
-export interface PreparedStack extends Pick<DeployOptions, "logins" | "source"> {
+export interface PreparedStack extends Pick<DeployOptions, "logins" | "redeploy" | "source"> {
   readonly spec: StackSpec;
   readonly unchecked: readonly string[];
   readonly builtImages?: readonly string[];

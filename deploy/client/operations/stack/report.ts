@@ -19,7 +19,10 @@ export function progressLines(
   if (event.kind === "expiry") return [expiryLine(event)];
   if (event.kind === "files-stored") return [`Sent ${event.path} (${printBytes(event.bytes)})`];
   if (event.kind === "rolling-back") return [`Failed: ${event.deployment.reason}`];
-  if (event.kind === "deployed") return [`Stack ${event.name} is ${event.changed ? "deployed" : "up to date"}`];
+  if (event.kind === "deployed") {
+    const release = event.release === undefined ? [] : [`Release ${event.release} is complete`];
+    return [...release, `Stack ${event.name} is ${event.changed ? "deployed" : "up to date"}`];
+  }
   return routeLines(event);
 }
 

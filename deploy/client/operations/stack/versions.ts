@@ -1,15 +1,16 @@
 // Reads the files that a stack was deployed from, and how the running stack differs from them.
 
 import { type StackDifference, StoredSource } from "../../../../proto/gen/stack-versions.ts";
-import { OMISSION_TEXTS, Outcome } from "../../../../proto/model/service/stack-versions.ts";
+import { OMISSION_TEXTS } from "../../../../proto/model/service/stack-versions.ts";
 import { type ValueOptions, shownDifferences } from "../../../../proto/model/service/hidden-values.ts";
 import type { OperationClient } from "../../operation.ts";
+import { type OutcomeText, outcomeText } from "../../queries/releases.ts";
 
 export interface DeployedVersion {
   readonly number: number;
   readonly author: string;
   readonly atMs: number;
-  readonly outcome: "deploying" | "complete" | "rolled back" | "cancelled" | "failed";
+  readonly outcome: OutcomeText;
   /** It is the last deploy that completed. */
   readonly isCurrent: boolean;
   /** Why its files are not stored. */
@@ -24,13 +25,6 @@ export interface StackVersions {
   /** That of the requested version, which by default is the current one. */
   readonly source: StoredSource | undefined;
 }
-
-const OUTCOMES: Readonly<Partial<Record<Outcome, DeployedVersion["outcome"]>>> = {
-  [Outcome.DEPLOYING]: "deploying",
-  [Outcome.COMPLETE]: "complete",
-  [Outcome.ROLLED_BACK]: "rolled back",
-  [Outcome.CANCELLED]: "cancelled",
-};
 
 const CHANGES: Readonly<Record<string, string>> = { added: "is not in the file", removed: "was removed" };
 
@@ -49,7 +43,7 @@ export async function stackVersions(
       number,
       author,
       atMs: meta?.createdAtMs ?? 0,
-      outcome: OUTCOMES[outcome] ?? "failed",
+      outcome: outcomeText(outcome),
       isCurrent: number === current,
       missing: OMISSION_TEXTS[omission],
     })),

@@ -39,7 +39,12 @@ export type StackEvent =
   | { readonly kind: "step-planned"; readonly step: DeploymentStep }
   | { readonly kind: "step"; readonly step: DeploymentStep; readonly before: DeploymentStep | undefined }
   | { readonly kind: "rolling-back"; readonly deployment: Deployment }
-  | { readonly kind: "deployed"; readonly name: string; readonly changed: boolean }
+  | {
+      readonly kind: "deployed";
+      readonly name: string;
+      readonly changed: boolean;
+      readonly release?: number | undefined;
+    }
   | FilesStored
   | ExpiryEvent
   | RouteProgress;
@@ -48,11 +53,14 @@ export interface StackResult extends DeploymentProgress {
   readonly deployment: Deployment;
   /** False if the stack was up to date. */
   readonly changed: boolean;
+  /** The number of the release that a deploy made. */
+  readonly release?: number | undefined;
 }
 
 interface Followed extends StackTarget {
   /** Empty for the latest deployment. */
   readonly requestId: string;
+  readonly release?: number | undefined;
   /** Images whose lookup failed, so the stack may not be up to date. */
   readonly unchecked?: readonly string[];
   /** The names of the services whose routes must be served. By default, they are looked up. */
@@ -84,7 +92,8 @@ export async function followDeployment(
   onProgress: OnProgress<StackEvent>,
 ): Promise<StackResult> {
   const { name, detach = false, ignoresUnavailable = false, published = [], unchecked = [] } = request;
-  const result = await watchSteps(client, request, onProgress);
+  const { release } = request;
+  const result = { ...(await watchSteps(client, request, onProgress)), release };
   if (detach) return result;
   const { changed, deployment, steps, warnings } = result;
   if (deployment.state !== DeploymentState.COMPLETE) {
@@ -117,7 +126,7 @@ export async function followDeployment(
       `${outcome}, but ${shortList(unchecked, NAMES_MAX)} could not be looked up. ${fix}.`,
     );
     onProgress({ kind: "warning", message });
-  } else onProgress({ kind: "deployed", name, changed });
+  } else onProgress({ kind: "deployed", name, changed, release });
   return result;
 }
 

@@ -12,7 +12,7 @@ import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { applyStep } from "../apply.ts";
 import { newStep } from "../deployments.ts";
 import { stagedContent } from "../secrets.ts";
-import type { StackObstacle } from "../../../../proto/gen/stacks.ts";
+import type { Redeploy, StackObstacle } from "../../../../proto/gen/stacks.ts";
 
 export interface DraftStep {
   readonly step: NormalizedStep;
@@ -44,6 +44,7 @@ interface DraftOptions {
   readonly listsObstacles: boolean;
   readonly ignored: readonly string[];
   readonly needsUserns?: NeedsUserns | undefined;
+  readonly redeploy?: Redeploy | undefined;
 }
 
 /** Whether the caller may make this change only together with a user namespace. */
@@ -58,6 +59,8 @@ export class Draft {
   /** The settings that the user has agreed to deploy without. */
   readonly ignored: readonly string[];
   readonly needsUserns: NeedsUserns | undefined;
+  /** Set if the stack comes from a release instead of from files. */
+  readonly redeploy: Redeploy | undefined;
   readonly steps: DraftStep[] = [];
   readonly warnings: WarningText[] = [];
   /** Undefined if the first error ends the plan. */
@@ -77,6 +80,7 @@ export class Draft {
     this.obstacles = options.listsObstacles ? [] : undefined;
     this.ignored = options.ignored;
     this.needsUserns = options.needsUserns;
+    this.redeploy = options.redeploy;
     this.real = options.real;
     this.view = { ...this.#tables.reads, version: 0 };
     for (const kind of COPIED) for (const object of this.real[`${kind}s`].all()) this.#put(kind, object);

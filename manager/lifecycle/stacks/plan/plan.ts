@@ -8,10 +8,11 @@ import type { NetworkSpec } from "../../../../proto/gen/specs.ts";
 import type { StackFile, StackSpec } from "../../../../proto/gen/stacks.ts";
 import { ENCRYPTED_OPTION, OVERLAY_DRIVER, isDirect } from "../../../../proto/model/network/driver.ts";
 import { hasEncryptedOption, isEncrypted } from "../../../../proto/model/network/encryption.ts";
+import { versionId } from "../../../../proto/model/secrets/files.ts";
 import { Action, StepKind, stepTitle } from "../../../../proto/model/service/stack.ts";
 import { encryptionWarnings } from "../../networks/encryption.ts";
 import { noEffectWarnings } from "../../networks/no-effect.ts";
-import { currentVersion, hasSameContent } from "../../../mechanisms/secret-store/stored.ts";
+import { hasSameContent } from "../../../mechanisms/secret-store/stored.ts";
 import { validateFile } from "../../../mechanisms/validation/secrets.ts";
 import { validateNetworkSpec } from "../../../mechanisms/validation/network.ts";
 import { checkUnique, fieldError } from "../../../mechanisms/validation/fields.ts";
@@ -131,12 +132,12 @@ function withFormerEncryption({ real, stack, warnings }: Draft, network: Network
   return { ...network, options: { ...network.options, [ENCRYPTED_OPTION]: "" } };
 }
 
-function planFile(draft: Draft, kind: StepKind, { data: sent, keepsContent, ...requested }: StackFile): void {
+function planFile(draft: Draft, kind: StepKind, { data: sent, keepsContent, version, ...requested }: StackFile): void {
   const noun = stepFileKind({ kind });
   const file = labelled(requested, draft.stack);
   const { name } = file;
   const [found] = draft.view[`${noun}s`].byName(name);
-  const data = keepsContent === true ? contentToKeep(draft, found) : sent;
+  const data = keepsContent === true ? contentToKeep(draft, found, version) : sent;
   validateFile(noun, { spec: file, data });
   if (found === undefined) {
     draft.add({ kind, action: Action.CREATE, name, file }, { data });
@@ -154,8 +155,16 @@ function planFile(draft: Draft, kind: StepKind, { data: sent, keepsContent, ...r
   else draft.add({ ...info, action: Action.UPDATE, file: { ...file, name: found.spec.name } }, { data, differences });
 }
 
-function contentToKeep({ stack, view }: Draft, file: NormalizedFile | undefined): Uint8Array {
-  const data = file !== undefined && belongsTo(file.spec, stack) ? currentVersion(view, file)?.data : undefined;
+function contentToKeep(
+  { stack, view }: Draft,
+  file: NormalizedFile | undefined,
+  version: number | undefined,
+): Uint8Array {
+  const id =
+    file !== undefined && belongsTo(file.spec, stack)
+      ? versionId({ id: file.id, version: version ?? file.current })
+      : "";
+  const data = view.fileVersions.get(id)?.data;
   if (data !== undefined && data.length > 0) return data;
   throw preconditionError("the stack has no content for it to keep: deploy with the CLI, or declare it as external");
 }

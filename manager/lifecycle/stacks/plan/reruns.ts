@@ -44,6 +44,14 @@ export function withReruns(draft: Draft, changes: readonly ServiceChange[]): rea
   return judged.reverse();
 }
 
+/**
+ * Whether the job gets its spec without running. An old migration must not run against the new schema, neither in a
+ * rollback nor in a later change that deploys no files.
+ */
+export function halts({ redeploy }: Draft, { before, spec }: Pick<ServiceChange, "before" | "spec">): boolean {
+  return isJob(spec) && redeploy !== undefined && (redeploy.isRollback || before?.jobStatus?.halted === true);
+}
+
 export function hasCompleted({ real }: Draft, job: NormalizedService): boolean {
   return serviceWithCounts(real, job).completedTasks >= (completionsOf(job.spec) ?? 1);
 }
@@ -59,12 +67,14 @@ function refilledVolumes({ before, spec: { task } }: ServiceChange): readonly st
 /** `isAwaited` means that a changing service waits for this one, or gives it new files through `volumes_from`. */
 function whyRerun(draft: Draft, change: ServiceChange, isAwaited: boolean): string | undefined {
   const { action, before, preDeploy, spec } = change;
-  if (before === undefined) return undefined;
+  if (before === undefined || halts(draft, change)) return undefined;
   const isCompose = spec.task.composeLifecycle === true;
   if (isAwaited && runsOnce(spec) && (isCompose || preDeploy || action !== Action.KEEP || !hasCompleted(draft, before)))
     return "the job runs again";
   if (!isCompose || isJob(spec) || !keepsTasks(draft, change)) return undefined;
-  return isDead(draft, before, isAwaited) ? "it has exited, and starts again" : undefined;
+  return isDead(draft, before, isAwaited && draft.redeploy?.isRollback !== true)
+    ? "it has exited, and starts again"
+    : undefined;
 }
 
 function isDead({ real }: Draft, service: NormalizedService, countsSetup: boolean): boolean {

@@ -44,7 +44,10 @@ export function changeOf(draft: Draft, requested: OrderedService): ServiceChange
     ...requested,
     spec: withExplicitSharing(labelled(withRequiredUserns(draft, requested.spec, before?.spec), stack)),
   };
-  const prepared = checkedScaling(preparedSpec(view, written, { before: before?.spec }), before?.spec);
+  const prepared = checkedScaling(
+    preparedSpec(view, written, { before: before?.spec, isStored: draft.redeploy !== undefined }),
+    before?.spec,
+  );
   const [missing] = missingExternals(view, prepared);
   if (missing !== undefined) throw notFound(missing.message);
   const meant = withPublishablePorts(draft, prepared, before?.spec);

@@ -22,7 +22,7 @@ import { warningsOf } from "../../services/prepare.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo } from "../../services/ownership/stack-members.ts";
 import { runsOnce, sortByDependencies } from "../order.ts";
-import { hasCompleted, withReruns } from "./reruns.ts";
+import { halts, hasCompleted, withReruns } from "./reruns.ts";
 import { addedWrites, checkOtherWriters, withHandovers } from "./writers.ts";
 import { withAddedUserns } from "./required-userns.ts";
 import { type ServiceChange, changeOf, differencesOf } from "./service-change.ts";
@@ -114,7 +114,8 @@ function addChange(
   { action, before, differences, spec }: ServiceChange,
   more: Pick<NormalizedStep, "after" | "afterStart" | "inheritsMetadata">,
 ): number {
-  const info = { kind, action, name: spec.name, objectId: before?.id ?? "", ...more };
+  const isHalted = action !== Action.KEEP && halts(draft, { before, spec });
+  const info = { kind, action, name: spec.name, objectId: before?.id ?? "", ...more, ...(isHalted && { halts: true }) };
   if (before === undefined) return draft.add({ ...info, service: spec }, { differences });
   if (action !== Action.KEEP) {
     const service = withAddedUserns(draft, spec, before.spec);
@@ -124,7 +125,7 @@ function addChange(
   }
   const surplus = surplusWarning(surplusOf(draft.real.nodes.all(), spec));
   if (surplus !== undefined) draft.warnings.push(labeled(surplus, titleOf({ spec })));
-  if (runsOnce(spec) && !hasCompleted(draft, before))
+  if (runsOnce(spec) && !halts(draft, { before, spec }) && !hasCompleted(draft, before))
     draft.warnings.push(
       asWarning(
         "unchanged-but-failing",

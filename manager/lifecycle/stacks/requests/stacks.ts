@@ -45,7 +45,8 @@ import { checkNumber, checkText } from "../../../mechanisms/validation/fields.ts
 import { DEPLOY_TIMEOUT_MS, deploymentOf, failedDeployment, newStep, withFailure } from "../deployments.ts";
 import { Draft, type NeedsUserns } from "../plan/draft.ts";
 import { fingerprintsOf } from "../plan/drift.ts";
-import { addStackVersion, checkReplaces } from "../stored-files.ts";
+import { addRelease, checkRelease, releaseIdOf } from "../releases/deploy.ts";
+import { returningReleases } from "../plan/rolled-back.ts";
 import { belongsTo, labelled, membersOf } from "../../services/ownership/stack-members.ts";
 import { planStack } from "../plan/plan.ts";
 import { checkProject, claimStack } from "../project/claim.ts";
@@ -100,6 +101,7 @@ export async function* deployStack(
     listsObstacles,
     needsUserns: deps.needsUserns,
     ignored: options.ignore,
+    redeploy: options.redeploy,
     deployment,
     clock: deps.clock,
     signal: context.signal,
@@ -122,6 +124,7 @@ export async function* deployStack(
   const changesIn = (view: ReadTx): readonly string[] => [
     ...dataChanges(view, stack.name, specs),
     ...renewalLosses(view, draft),
+    ...returningReleases(view, draft),
     ...endedProtection({ view, planned: draft.view }, stack.name),
     ...routeLossesOfDeploy({ view, planned: draft.view }, stack.name),
     ...usernsLossesOfDeploy({ view, planned: draft.view }, stack.name),
@@ -141,7 +144,7 @@ export async function* deployStack(
   if (dryRun) {
     checkProject(real, claim);
     if (options.requireIdle === true) checkIdle(deps, real, stack.name);
-    checkReplaces(real, options);
+    checkRelease(real, options);
     await plan();
     changes = changesIn(real).map((text) => asWarning("deploy-asks-first", text));
     deps.admitStack?.(real, draft);
@@ -166,24 +169,21 @@ export async function* deployStack(
       (tx) => {
         checkProject(tx, claim);
         checkIdle(deps, tx, stack.name);
-        checkReplaces(tx, options);
+        checkRelease(tx, options);
         deps.admitStack?.(tx, draft);
         checkOthers(tx);
         checkConfirmed(changesIn(tx), options.dataChanges);
         for (const login of logins) tx.registryCredentials.create({ ...login, deploymentId: deployment.id });
-        addStackVersion(tx, draft, {
-          deployment,
-          fingerprints,
-          source: options.source,
-          isByDeployer: deps.admitStack !== undefined,
-        });
+        addRelease(tx, draft, { deployment, options, stack, fingerprints, isByDeployer: info.byDeployer });
         const hasDefaultTimeout = options.timeoutMs === 0 ? true : undefined;
         return { deployment: { ...deployment, timeoutMs, hasDefaultTimeout }, steps: draft.steps };
       },
       accept,
     ).catch(leaveToCaller);
   }
+  const after = deps.store.view();
   yield {
+    release: dryRun ? undefined : after.stackVersions.get(releaseIdOf(deploymentOf(after, info)?.id ?? ""))?.number,
     steps: [],
     obstacles: draft.obstacles?.slice(0, WARNINGS_MAX) ?? [],
     warnings: [...changes, ...draft.warnings].slice(0, WARNINGS_MAX),

@@ -15,7 +15,6 @@ import { advanceRemoval, release } from "./remove.ts";
 import { TransactionFull, type Turn, beginTurn, write } from "./turn.ts";
 import type { NodeReports } from "../unreachable.ts";
 import { settleProject } from "../project/record.ts";
-import { settleVersions } from "../versions.ts";
 import { postponeDeadline } from "./slow-starts.ts";
 import { removeSettled, settleFiles } from "./settle-files.ts";
 
@@ -44,13 +43,13 @@ export class DeployPass implements Pass {
 
   observe({ action, kind, object }: StoreEvent): void {
     if (action === "remove" && (kind === "service" || kind === "network" || kind === "secret" || kind === "config")) {
-      // The stack's files are deleted with its last object.
+      // The record of the stack's project is deleted with its last object.
       const stack = object.spec.labels[STACK_LABEL];
       if (stack !== undefined) this.#dirty.add(stack);
     }
-    // The record of the stack's project is deleted with its last volume.
+    // That includes its volumes.
     if (kind === "volume" && object.stack && (action === "remove" || object.missing)) this.#dirty.add(object.stack);
-    if (kind === "deployment" || kind === "stackVersion" || kind === "stackProject") this.#dirty.add(object.stack);
+    if (kind === "deployment" || kind === "stackProject") this.#dirty.add(object.stack);
     else if (kind === "volumeJob" && object.work?.$case === "settle") this.#dirty.add(object.work.value.stack);
     else if (kind === "task" || kind === "service") {
       const labels = kind === "task" ? object.serviceLabels : object.spec.labels;
@@ -74,7 +73,6 @@ export class DeployPass implements Pass {
 
   #stack(tx: WriteTx, stack: string, run: TimedRun): number {
     this.#wakes.delete(stack);
-    settleVersions({ ...run, tx }, stack);
     settleProject({ ...run, tx }, stack);
     removeSettled({ ...run, tx }, stack);
     const { looks } = tx;

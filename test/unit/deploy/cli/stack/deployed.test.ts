@@ -55,7 +55,7 @@ test("--deployed prints the exact file, earlier versions and the differences, an
   await project.stackDeploy("--prune");
   const first = await project.deployed();
   assert.equal(first.out, text);
-  assert.match(first.err, /^Version 1, .* with "stack deploy --prune"\nVariables that were set: TAG\n$/);
+  assert.match(first.err, /^Release 1, .* with "stack deploy --prune"\nVariables that were set: TAG\n$/);
   for (const { fingerprints, source } of project.cluster.fake.view.stackVersions.all())
     assert.ok(!Buffer.concat([source, fingerprints]).includes("hunter2"));
 

@@ -1,0 +1,52 @@
+// `tsswarm rollback`: returns a stack to an earlier release.
+
+import type { Command } from "commander";
+import { sanitizeText } from "../../../proto/base/sanitize.ts";
+import { splitCommas } from "../../../proto/model/image/build-job.ts";
+import {
+  type StackRollbackPlan,
+  type StackRollbackRequest,
+  planRollbackStack,
+  rollbackStack,
+} from "../../client/operations/release/rollback.ts";
+import { planLines, planSummary } from "../../client/operations/stack/report.ts";
+import { confirmUnless } from "../confirm.ts";
+import { type Context, print } from "../context.ts";
+import { collect } from "../options.ts";
+import { addReleaseOptions, releaseNumberOf } from "./deploy-flags.ts";
+import type { DeployFlags } from "./deploy.ts";
+import { type StackFlag, addStackFlag, selectStack } from "./here.ts";
+import { showDeployment } from "./progress.ts";
+
+type Flags = DeployFlags & StackFlag & Pick<StackRollbackRequest, "keep" | "to" | "withSecrets">;
+
+export function addRollback(command: Command, context: Context): void {
+  addReleaseOptions(addStackFlag(command))
+    .option("--ignore <list>", 'Use "unavailable" to roll back beside services that are down', collect)
+    .option("--keep <list>", "Keep the current files of a writable bind", collect)
+    .option("--to <uint>", "Release to restore (default: the last earlier one that succeeded)", releaseNumberOf)
+    .option("--with-secrets", "Also restore the secrets that the release had")
+    .argument("[stack]")
+    .action(async (stack: string | undefined, flags: Flags) => {
+      const request = {
+        ...flags,
+        ...(await selectStack(context, flags, stack)),
+        ignore: splitCommas(flags.ignore),
+        timeoutMs: flags.timeout,
+        confirm: confirmUnless(context, flags.yes),
+      };
+      const show = ({ steps, to }: StackRollbackPlan): void => {
+        const summary = `${planSummary(steps)}${flags.plan === true ? " Nothing was changed." : ""}`;
+        const lines = [`Rollback of stack ${request.name} to release ${to}:`, ...planLines(steps), "", summary];
+        if (flags.plan === true || flags.quiet !== true) print(context, sanitizeText(lines.join("\n")));
+      };
+      await showDeployment(
+        context,
+        async (on) =>
+          flags.plan === true
+            ? show(await planRollbackStack(context, request, on))
+            : rollbackStack(context, request, (event) => (event.kind === "rollback-planned" ? show(event) : on(event))),
+        flags.quiet,
+      );
+    });
+}

@@ -1,0 +1,31 @@
+// Fetches a release as a stack that `deployStack` takes in place of files, so that it needs no checkout and no build.
+
+import { collectPages } from "../../../../proto/rpc/pages.ts";
+import { retry } from "../../follow.ts";
+import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
+import type { PreparedStack } from "../stack/prepare.ts";
+
+interface ExportRequest {
+  readonly name: string;
+  /** The release to roll back to, or 0 for the default. Without it, the stack is exported as it runs. */
+  readonly rollbackTo?: number | undefined;
+  readonly withSecrets?: boolean | undefined;
+  readonly keep?: readonly string[] | undefined;
+}
+
+/** The deploy fails if another command changes the stack first. */
+export async function exportRelease(
+  client: OperationClient,
+  { name, keep = [], rollbackTo, withSecrets = false }: ExportRequest,
+  onProgress: OnProgress,
+): Promise<PreparedStack> {
+  const control = await client.control();
+  const request = { stack: name, keep, rollbackTo, withSecrets };
+  const { redeploy, source, warnings, ...objects } = await retry(
+    client,
+    () => collectPages(control.exportRelease(request, { signal: client.signal })),
+    { isFirstCall: true },
+  );
+  reportWarnings(onProgress, warnings);
+  return { spec: { ...objects, name }, redeploy, source: source.length === 0 ? undefined : source, unchecked: [] };
+}

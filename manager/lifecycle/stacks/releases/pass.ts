@@ -1,0 +1,58 @@
+// Settles the releases of each stack whose services or deployments have changed.
+
+import type { UnixMs } from "../../../../proto/base/clock.ts";
+import { isOneOff } from "../../../../proto/model/service/one-off.ts";
+import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
+import { type NewId, type Pass, type StepResult, visit } from "../../../mechanisms/passes/pass.ts";
+import type { StoreEvent } from "../../../persistence/store/events.ts";
+import type { WriteTx } from "../../../persistence/store/tx.ts";
+import { TransactionFull } from "../rollout/turn.ts";
+import { releaseRevisions, settleReleases } from "./settle.ts";
+
+export class ReleasePass implements Pass {
+  readonly name = "releases";
+  readonly #newId: NewId;
+  readonly #stacks = new Set<string>();
+  /** The IDs of revisions that no release may need anymore. */
+  readonly #revisions = new Set<string>();
+
+  constructor(newId: NewId) {
+    this.#newId = newId;
+  }
+
+  observe(event: StoreEvent): void {
+    const { action, kind, object } = event;
+    if (kind === "deployment" || kind === "stackVersion") this.#stacks.add(object.stack);
+    if (event.kind === "stackVersion")
+      for (const { revisionId } of event.old?.services ?? []) this.#revisions.add(revisionId);
+    // A new leader observes every object, and so finishes what the last one left.
+    if (kind === "revision" && action !== "remove" && STACK_LABEL in object.spec.labels) this.#revisions.add(object.id);
+    // The releases are deleted with the stack's last object.
+    const isLast = action === "remove" && (kind === "network" || kind === "secret" || kind === "config");
+    if (isLast || (kind === "service" && !isOneOff(object.spec))) {
+      const before = event.kind === "service" ? event.old?.spec : undefined;
+      for (const stack of [object.spec.labels[STACK_LABEL], before?.labels[STACK_LABEL]])
+        if (stack !== undefined) this.#stacks.add(stack);
+    }
+  }
+
+  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+    const run = { limit, newId: this.#newId, tx };
+    const isDone =
+      visit(tx, this.#stacks, (stack) => unlessFull(() => settleReleases(run, stack))) &&
+      visit(tx, this.#revisions, (id) =>
+        unlessFull(() => releaseRevisions(run, tx.revisions.get(id)?.serviceId ?? "")),
+      );
+    return isDone ? null : now;
+  }
+}
+
+function unlessFull(action: () => void): StepResult {
+  try {
+    action();
+    return 1;
+  } catch (error) {
+    if (error instanceof TransactionFull) return "full";
+    throw error;
+  }
+}
