@@ -283,7 +283,8 @@ function changedService(
     ...service,
     // Reusing the unchanged task spec object lets existing tasks be compared by identity.
     spec: sameTasks ? { ...spec, task } : withTrialTask(spec),
-    previousSpec,
+    // As after an automatic rollback, the failed version is nothing to return to.
+    previousSpec: isRollback && hasFailed(service) && makesSameTasks(spec, previousSpec) ? undefined : previousSpec,
     spreadVolumes: spreadVolumesAfter(service, spec),
     inheritsMetadata: endsInheritedMetadata ? undefined : service.inheritsMetadata,
     workingSpec: working === undefined || makesSameTasks(working, previousSpec) ? undefined : working,

@@ -47,7 +47,7 @@ export function handlers(deps: StackDeps): FeatureHandlers {
     watchDeployment: (request, { signal }) => watchDeployment(store, request, signal),
     getStackVersions: asHandler((request) => getStackVersions(store.view(), request)),
     listReleases: paged(deps.clock, (request) => listReleases(store.view(), request)),
-    exportRelease: paged(deps.clock, (request) => [...exportRelease(deps, store.view(), request)]),
+    exportRelease: paged(deps.clock, (request) => exportRelease(deps, store.view(), request)),
     postponeExpiry: ({ stack }) => store.update((tx) => postponeExpiry(tx, stack)).then(() => ({})),
     listStackVolumes: paged(deps.clock, (request) => listStackVolumes(store.view(), request)),
   };

@@ -51,7 +51,7 @@ export function originOf({ number, restores }: Entry): number {
 export function retainedOf<T extends Entry>(releases: readonly T[]): readonly T[] {
   // One in progress does not count yet, because its rollback may need all the others.
   const counted = releases.filter(({ outcome }) => outcome !== Outcome.DEPLOYING);
-  const needed = [runningOf(releases), currentOf(releases), rollbackTargetOf(releases)];
+  const needed = [runningOf(counted), currentOf(counted), rollbackTargetOf(counted)];
   return releases.filter((each) => counted.indexOf(each) < RELEASES_MAX || needed.includes(each));
 }
 

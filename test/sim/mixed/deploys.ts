@@ -1,16 +1,24 @@
 // Deploys good and broken releases of the stack, with a job, a secret and registry credentials, renames a service
-// that has volumes, and cancels deploys.
+// that has volumes, cancels deploys and rolls releases back.
 
 import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
-import { preconditionError } from "../../../proto/base/errors.ts";
+import { hasReason, preconditionError } from "../../../proto/base/errors.ts";
 import { RegistryLogin } from "../../../proto/gen/specs.ts";
-import { Deployment_State as State, StackFile, StackService, StackSpec } from "../../../proto/gen/stacks.ts";
+import {
+  type DeployStackResponse,
+  Deployment_State as State,
+  StackFile,
+  StackService,
+  StackSpec,
+} from "../../../proto/gen/stacks.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { hasEnded } from "../../../proto/model/service/stack.ts";
 import { isPaused } from "../../../proto/model/service/update-plan.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
+import { exported } from "../../support/clusters/release-cluster.ts";
+import { assertReleasesWhole, whyReleasesUnsettled } from "../../support/clusters/release-invariants.ts";
 import { passwordFile } from "../../support/fixtures/password-file.ts";
 import { specOf } from "../../support/clusters/volume-cluster.ts";
 import { isGood, pick, withRelease } from "../updates/specs.ts";
@@ -28,7 +36,7 @@ const TIMEOUT_MS = 40_000;
 
 export function deploys({ fork, isFaulty, trace }: World, configure: NonNullable<Feature["configure"]>): Feature {
   const random = fork();
-  let number = 0;
+  let [number, rollbacks] = [0, 0];
   const release = (spec: NormalizedServiceSpec, kind: string): NormalizedServiceSpec => {
     const uses = spec.name === WEB ? { secret: SECRET } : {};
     const { rollback, task, update } = withRelease(spec, { kind, number: (number += 1), uses }, random);
@@ -59,7 +67,13 @@ export function deploys({ fork, isFaulty, trace }: World, configure: NonNullable
     };
     trace(`deploy ${specs.map(({ name, task }) => `${name}=${task.container.image}`).join(" ")}`);
     const stack = { ...StackSpec.create({ name: STACK }), secrets, services };
-    await collectPages(control.deployStack(stackMessages(stack, options), LOCAL));
+    const call = (more: object): Promise<DeployStackResponse> =>
+      collectPages(control.deployStack(stackMessages(stack, { ...options, ...more }), LOCAL));
+    // The good releases include those that were rolled back, and bringing one back needs a confirmation.
+    await call({}).catch(async (error: unknown) => {
+      if (!hasReason(error, "data-changes")) throw error;
+      await call({ dataChanges: (await call({ dryRun: true })).dataChanges });
+    });
   };
   const deploy: Command = async (leader) => {
     if (leader.store.view().services.byName(WEB).length === 0) return;
@@ -72,9 +86,18 @@ export function deploys({ fork, isFaulty, trace }: World, configure: NonNullable
     good = good.map((old) => specs.find(({ name, task }) => name === old.name && isGood(task)) ?? old);
     await send(leader, random.float() < 0.4 ? [...specs, release(JOB, "job")] : specs, TIMEOUT_MS);
   };
+  const rollBack: Command = async ({ control }) => {
+    const [stack, options] = await exported(control, { stack: STACK, rollbackTo: 0 });
+    trace(`roll back to release ${options.redeploy?.release}`);
+    const messages = stackMessages(stack, { ...options, requestId: `r${(number += 1)}`, timeoutMs: TIMEOUT_MS });
+    await collectPages(control.deployStack(messages, LOCAL));
+    rollbacks += 1;
+  };
   const isIn = (state: State) => (view: ReadTx) => view.deployments.all().some((each) => each.state === state);
   return {
-    commands: [deploy],
+    commands: [deploy, deploy, deploy, rollBack],
+    look: assertReleasesWhole,
+    situations: () => ({ "rollbacks to a release": rollbacks }),
     react: async (leader) => {
       const view = leader.store.view();
       if (view.services.byName(WEB).length === 0 && !isDeploying(view)) await send(leader, good, 3 * TIMEOUT_MS);
@@ -98,7 +121,9 @@ export function deploys({ fork, isFaulty, trace }: World, configure: NonNullable
         .all()
         .filter(({ stack }) => stack === STACK)
         .sort((a, b) => b.number - a.number);
-      return last?.state === State.COMPLETE ? undefined : `the last deploy is not complete: ${JSON.stringify(last)}`;
+      return last?.state === State.COMPLETE
+        ? whyReleasesUnsettled(view, STACK)
+        : `the last deploy is not complete: ${JSON.stringify(last)}`;
     },
     phases: {
       "deploy: deploying": isIn(State.DEPLOYING),

@@ -46,10 +46,6 @@ export function addRelease(tx: WriteTx, draft: Draft, deploy: Deploy): void {
   const { author, id, stack } = deployment;
   const { redeploy, source } = options;
   const files = filesToStore(tx, { ...deploy, author, source, stack });
-  const releases = releasesOf(tx, stack);
-  const running = runningOf(releases);
-  const isSame = running?.outcome === Outcome.COMPLETE && Buffer.compare(running.source, files.source) === 0;
-  if (isSame && draft.steps.every(({ step }) => step.action === Action.KEEP)) return;
   if (source !== undefined && files.omission !== Omission.NONE)
     draft.warnings.push(
       asWarning(
@@ -57,6 +53,10 @@ export function addRelease(tx: WriteTx, draft: Draft, deploy: Deploy): void {
         `the stack's files are not stored, because ${OMISSION_TEXTS[files.omission]}`,
       ),
     );
+  const releases = releasesOf(tx, stack);
+  const running = runningOf(releases);
+  const isSame = running?.outcome === Outcome.COMPLETE && Buffer.compare(running.source, files.source) === 0;
+  if (isSame && draft.steps.every(({ step }) => step.action === Action.KEEP)) return;
   const base = releases.find(({ number }) => number === redeploy?.release);
   const { commit = "", isDirty = false } = (options.note?.commit ? options : base)?.note ?? {};
   const restored = redeploy?.isRollback === true ? base : undefined;

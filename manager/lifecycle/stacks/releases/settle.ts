@@ -6,7 +6,7 @@ import { DEFAULTS } from "../../../../proto/model/defaults.ts";
 import type { NormalizedRevision } from "../../../../proto/model/objects.ts";
 import { retainedOf } from "../../../../proto/model/service/releases.ts";
 import { type NormalizedStackVersion, Outcome } from "../../../../proto/model/service/stack-versions.ts";
-import { DeploymentState, hasEnded } from "../../../../proto/model/service/stack.ts";
+import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { surplusRevisions } from "../../../persistence/store/revisions.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { membersOf } from "../../services/ownership/stack-members.ts";
@@ -46,17 +46,11 @@ function upToDate({ newId, tx }: Run, stack: string): readonly NormalizedStackVe
   const isChanged = isChanging(tx, stack);
   // Docker's CLI removes a stack object by object, without a deployment.
   if (!isChanged && membersOf(tx, stack).length === 0) return [];
-  const releases = releasesOf(tx, stack);
   const live = liveRevisions(tx, stack);
-  if (last?.isRemoval === true) {
-    // Docker's CLI may have deployed the stack again since then.
-    const later = releases.filter(({ meta }) => meta.createdAtMs > last.meta.updatedAtMs);
-    if (!hasEnded(last) || live.length === 0) return later;
-    return withChanges(tx, withVerdicts(tx, later), { live, newId, stack });
-  }
+  if (last?.isRemoval === true && (isChanged || live.length === 0)) return [];
   const judged = withVerdicts(
     tx,
-    releases.map((release) => withResult(tx, release, live)),
+    releasesOf(tx, stack).map((release) => withResult(tx, release, live)),
   );
   return isChanged ? judged : withChanges(tx, judged, { live, newId, stack });
 }

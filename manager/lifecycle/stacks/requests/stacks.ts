@@ -174,7 +174,13 @@ export async function* deployStack(
         checkOthers(tx);
         checkConfirmed(changesIn(tx), options.dataChanges);
         for (const login of logins) tx.registryCredentials.create({ ...login, deploymentId: deployment.id });
-        addRelease(tx, draft, { deployment, options, stack, fingerprints, isByDeployer: info.byDeployer });
+        addRelease(tx, draft, {
+          deployment,
+          options,
+          stack,
+          fingerprints,
+          isByDeployer: deps.admitStack !== undefined,
+        });
         const hasDefaultTimeout = options.timeoutMs === 0 ? true : undefined;
         return { deployment: { ...deployment, timeoutMs, hasDefaultTimeout }, steps: draft.steps };
       },

@@ -169,6 +169,7 @@ const CHANGES: Requests = {
   cancelOperation: () => ({ ref: "deploy-" }),
   postponeExpiry: stack,
   getStackVersions: stack,
+  exportRelease: stack,
   deployStack: (t) =>
     [...new Set([t.name, OWN.name])].map((name) =>
       stackMessages(

@@ -180,6 +180,8 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   removeStack: { stack: "shop", requestId: "" },
   cancelDeployment: { stack: "shop", requestId: "" },
   getStackVersions: { stack: "shop", number: 0 },
+  listReleases: { stack: "shop" },
+  exportRelease: { stack: "shop", withSecrets: false, keep: [] },
   postponeExpiry: { stack: "shop", requestId: "" },
   watchDeployment: { stack: "shop", requestId: "" },
   listTasks: { filters: [] },

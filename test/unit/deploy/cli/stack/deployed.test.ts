@@ -62,9 +62,9 @@ test("--deployed prints the exact file, earlier versions and the differences, an
   project.edit({ web: { image: "sick:1" } });
   assert.equal((await project.stackDeploy()).code, 1);
   assert.deepEqual(await project.deployed(), first);
-  assert.match((await project.deployed("--history")).out, /\n2 .* rolled back *\n1 .* complete +current\n$/);
+  assert.match((await project.deployed("--history")).out, /\n2 +failed, rolled back .*\n1 +running .*\n$/);
   assert.match((await project.deployed("--stack-version", "2")).out, /sick:1/);
-  assert.match((await project.deployed("--stack-version", "3")).err, /has no version 3/);
+  assert.match((await project.deployed("--stack-version", "3")).err, /has no release 3/);
   await project.cluster.client.removeService({ ref: "shop_web" }, LOCAL);
   assert.match((await project.deployed()).err, /differs from this file:\n {2}service shop_web was removed/);
 });

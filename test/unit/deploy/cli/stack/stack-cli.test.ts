@@ -116,7 +116,7 @@ test("a lost response and a broken watch result in one deploy, with each line pr
     },
   });
   const out =
-    "Creating network shop_default\nCreating service shop_web\n  shop_web: 1/1 running\nStack shop is deployed\n";
+    "Creating network shop_default\nCreating service shop_web\n  shop_web: 1/1 running\nRelease 1 is complete\nStack shop is deployed\n";
   assert.deepEqual(ran, { code: 0, err: "", out });
   assert.equal(cluster.deployment.number, 1);
 });

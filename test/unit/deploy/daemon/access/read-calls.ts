@@ -47,6 +47,7 @@ export const CONTROL: Readonly<Record<string, readonly object[]>> = {
   listServices: [ALL],
   getService: [WEB],
   listRevisions: [WEB],
+  listReleases: [{ stack: "" }, { stack: "shop" }],
   listRoutes: [{ serviceIds: [] }],
   getRouteCa: [{}],
   listAlerts: [{}],

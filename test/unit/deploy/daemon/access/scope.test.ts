@@ -194,6 +194,8 @@ const AIMED: Readonly<Record<string, (names: Names) => object>> = {
   removeStack: ofStack,
   cancelDeployment: ofStack,
   getStackVersions: ofStack,
+  listReleases: ofStack,
+  exportRelease: ofStack,
   postponeExpiry: ofStack,
   capsules: ({ stack }) => ({ service: `${stack}_web` }),
   createFile: NO_SUBJECT,

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { deployStack } from "../../../../../manager/lifecycle/stacks/requests/stacks.ts";
-import { getStackVersions } from "../../../../../manager/lifecycle/stacks/stored-files.ts";
+import { getStackVersions } from "../../../../../manager/lifecycle/stacks/releases/stored-files.ts";
 import { systemClock } from "../../../../../proto/base/clock.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
 import { UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
@@ -47,16 +47,17 @@ function update(cluster: StackCluster, more: Partial<UpdateServiceRequest>): Pro
   );
 }
 
-test("ten versions are kept, repeats displace none, and failures never displace the current one", async () => {
+test("ten releases are kept, repeats make none, and failures displace neither the current one nor its rollback", async () => {
   const cluster = new StackCluster();
-  for (let at = 1; at <= 15; at += 1) await cluster.deploy(web(`web:${at}`), file(`file ${Math.min(at, 12)}`));
+  for (let at = 1; at <= 15; at += 1)
+    await cluster.deploy(web(`web:${Math.min(at, 12)}`), file(`file ${Math.min(at, 12)}`));
   assert.deepEqual(numbers(cluster), [12, 11, 10, 9, 8, 7, 6, 5, 4, 3]);
   assert.deepEqual(differences(cluster), []);
   for (let at = 1; at <= 11; at += 1) await cluster.deploy(web("sick:1"), file(`broken ${at}`));
-  assert.deepEqual(numbers(cluster), [23, 22, 21, 20, 19, 18, 17, 16, 15, 12]);
+  assert.deepEqual(numbers(cluster), [23, 22, 21, 20, 19, 18, 17, 16, 15, 14, 12, 11]);
   assert.deepEqual([Buffer.from(read(cluster).source).toString(), differences(cluster)], ["file 12", []]);
   await cluster.deploy(web(), file("file 12"));
-  assert.deepEqual(numbers(cluster).slice(0, 2), [12, 23]);
+  assert.deepEqual(numbers(cluster).slice(0, 2), [24, 23]);
 });
 
 test("of two deploys that edited the same version, the second is rejected, also as a plan", async () => {
@@ -66,6 +67,14 @@ test("of two deploys that edited the same version, the second is rejected, also 
   for (const stale of [{ replaces: 1 }, { replaces: 0 }, { replaces: 1, dryRun: true }])
     await assert.rejects(cluster.send(web("web:3"), { ...file("another edit"), ...stale }), /was replaced while/);
   assert.deepEqual([numbers(cluster), cluster.service("shop_web").spec.task.container.image], [[2, 1], "web:2"]);
+});
+
+test("scaling a service does not replace the file that someone is editing", async () => {
+  const cluster = new StackCluster();
+  await cluster.deploy(web(), file("first"));
+  await update(cluster, { spec: withReplicaCount(cluster.service("shop_web").spec, 2) });
+  assert.deepEqual(numbers(cluster), [2, 1]);
+  assert.equal((await cluster.deploy(web("web:2"), { ...file("edit"), replaces: 1 })).state, DeploymentState.COMPLETE);
 });
 
 test("outcomes outlive their deployments, and plans and rejected deploys store nothing", async () => {
@@ -97,7 +106,10 @@ test("the bytes of a stack and of the cluster are limited, without failing a dep
     );
     assert.equal(state, DeploymentState.COMPLETE);
   }
-  assert.deepEqual(numbers(cluster), [5, 4, 3]);
+  assert.deepEqual(
+    read(cluster).versions.map(({ omission }) => omission === Omission.NONE),
+    [true, true, true, false, false],
+  );
   await cluster.deploy(web(), { source: Buffer.alloc(STORED_BYTES_MAX.source + 1) });
   assert.equal(read(cluster).versions[0]?.omission, Omission.TOO_LARGE);
   const source = Buffer.alloc(STORED_BYTES_MAX.stack);
@@ -112,11 +124,11 @@ test("the bytes of a stack and of the cluster are limited, without failing a dep
 test("a deploy without files stores none, and the earlier file is not taken for its own", async () => {
   const cluster = new StackCluster();
   await cluster.deploy(web());
-  assert.deepEqual(numbers(cluster), []);
+  assert.deepEqual([numbers(cluster), read(cluster).source.length], [[1], 0]);
   await cluster.deploy(web(), file("second"));
   await cluster.deploy(web("web:2"));
   const { current, source, versions } = read(cluster);
-  assert.deepEqual([current, source.length, versions[0]?.omission], [2, 0, Omission.NOT_SENT]);
+  assert.deepEqual([current, source.length, versions[0]?.omission], [3, 0, Omission.NOT_SENT]);
 });
 
 test("the last deploy is current, even if its leader had lost earlier versions in a downgrade", async () => {

@@ -41,6 +41,7 @@ test("every call on another stack's object fails, even one that would change not
     () => ci.cancelDeployment(stack, LOCAL),
     () => ci.postponeExpiry(stack, LOCAL),
     () => ci.getStackVersions({ ...stack, number: 0 }, LOCAL),
+    () => Array.fromAsync(ci.exportRelease({ ...stack, withSecrets: false, keep: [] }, LOCAL)),
   ];
   for (const call of calls) await assert.rejects(call(), { code: "NotFound" });
   // A grant shows an object, but does not allow changing it.
