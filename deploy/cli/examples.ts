@@ -9,6 +9,11 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Run a service", "tsswarm service create --name web --replicas 3 -p 8080:80 nginx"],
     ["List the service's tasks", "tsswarm service ps web"],
   ],
+  releases: [["Show each release's images", "tsswarm releases --format '{{.Release}} {{.Images}}' shop"]],
+  rollback: [
+    ["Undo the last release of the project in this directory", "tsswarm rollback"],
+    ["Preview the return to release 12", "tsswarm rollback --to 12 --plan shop"],
+  ],
   "context create": [
     ["Reach a manager through ssh", "tsswarm context create prod --docker host=ssh://root@192.0.2.10"],
   ],

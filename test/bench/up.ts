@@ -1,7 +1,7 @@
 // Times the second day of a project with a writable bound directory, on one node each: `up` without a change, and after
 // one edited file. Compose binds in place, so the peer is rsync to the server's directory and `docker compose up -d`,
 // followed by a restart after an edit. rsync is local and compares only sizes and times, both of which favor it.
-// `up` also waits for the default monitoring period of an update.
+// `up` also waits for the default monitoring period of an update. A rollback is compared with the update that it undoes.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -40,7 +40,7 @@ export const bench: Bench = async (signal) => {
     const rows: BenchRow[] = [];
     for (const [name, files] of Object.entries(PROJECTS))
       rows.push(...(await secondDay(setup, { name, files }, signal)));
-    return rows;
+    return [...rows, await rollback(setup, signal)];
   };
   const beside = (lab: BenchLab): Promise<readonly BenchRow[]> =>
     Docker.with((docker) => measure({ lab, docker, dir }), signal, { runsContainers: true });
@@ -91,6 +91,27 @@ async function secondDay(
   ]);
   await run([...compose, "down"], { env }, signal);
   return [unchanged, edited];
+}
+
+function rollback({ dir, lab }: Setup, signal: AbortSignal): Promise<BenchRow> {
+  const file = join(dir, "compose.yaml");
+  const env = { ...process.env, TSSWARM_HOST: `unix://${labNodePaths(lab.lab.name, "m1").socket}` };
+  const tsswarm = (...words: readonly string[]): Promise<number> =>
+    run([join(BIN_DIR, "tsswarm"), ...words, "-p", "shop"], { env }, signal);
+  let release = 0;
+  const update = (): Promise<number> => {
+    const service = { ...SERVICE, volumes: [], environment: { RELEASE: String((release += 1)) } };
+    writeFileSync(file, JSON.stringify({ services: { web: service, worker: service } }));
+    return tsswarm("up", "-f", file);
+  };
+  const rollBack = async (): Promise<number> => {
+    // The first rollback needs a release before the one that it undoes.
+    if (release === 0) await update();
+    await update();
+    return tsswarm("rollback");
+  };
+  const row = { what: "rollback of two services", peer_name: "up without a build", runs: RUNS };
+  return inTurns(row, [rollBack, update]);
 }
 
 function writeProject(dir: string, files: number): void {

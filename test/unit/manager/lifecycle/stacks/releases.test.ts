@@ -98,10 +98,10 @@ test("a stack that 0.4.0 deployed can be rolled back to, with or without a manua
   for (const isChanged of [false, true]) {
     const cluster = await deployed();
     cluster.releases();
-    const [stored] = cluster.fake.view.stackVersions.all();
+    const stored = cluster.fake.view.stackVersions.all()[0] ?? assert.fail("no release");
     if (isChanged) await cluster.setImage(WEB, "good:manual");
     cluster.fake.commit((tx) =>
-      tx.stackVersions.update({ ...stored!, services: [], state: undefined, note: undefined }),
+      tx.stackVersions.update({ ...stored, services: [], state: undefined, note: undefined }),
     );
     cluster.fake.newLeader();
     cluster.pass();
