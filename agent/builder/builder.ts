@@ -38,7 +38,7 @@ import { exportBuild } from "./solve/export.ts";
 import { pushTags } from "./solve/push.ts";
 import { Results } from "./solve/results.ts";
 import { Solver } from "./solve/solver.ts";
-import type { BuildRequest, BuildResult, Builder, CachePruneOptions, CacheRecord } from "./types.ts";
+import type { BuildRequest, BuildResult, Builder, CachePruneOptions, CacheRecord, RemovedBuild } from "./types.ts";
 import { withWorkGroup } from "./work.ts";
 
 const PREVIEWS_MAX = 256;
@@ -96,6 +96,10 @@ export class ImageBuilder implements Builder {
 
   prune(options: CachePruneOptions): Promise<readonly CacheRecord[]> {
     return this.#cache.measured().then(() => this.#cache.prune(options));
+  }
+
+  forget(images: readonly RemovedBuild[]): Promise<void> {
+    return this.#cache.forget(images);
   }
 
   async #withJob<T>(given: BuildRequest, signal: AbortSignal, action: (job: Job) => Promise<T>): Promise<T> {

@@ -16,6 +16,15 @@ export interface Builder {
   cacheRecords(): Promise<readonly CacheRecord[]>;
   /** Returns the removed records. Records in use by a build are not removed. */
   prune(options: CachePruneOptions): Promise<readonly CacheRecord[]>;
+  /** Removes the records that only the builds of these removed images have used. */
+  forget(images: readonly RemovedBuild[]): Promise<void>;
+}
+
+export interface RemovedBuild {
+  /** Chain IDs. */
+  readonly layers: readonly string[];
+  /** When it was last built. */
+  readonly cameAtMs: number;
 }
 
 export interface BuildRequest {
@@ -72,8 +81,14 @@ export interface BuildShare {
 export type SshAgent = (connection: Duplex, signal: AbortSignal) => Promise<void>;
 
 export type BuildOutput =
-  /** With `planId`, the image is only previewed (preview.ts). */
-  | { readonly kind: "image"; readonly tags: readonly string[]; readonly pushes?: boolean; readonly planId?: string }
+  /** With `planId`, the image is only previewed (preview.ts). With `isForDeploy`, it is removed once no release needs it. */
+  | {
+      readonly kind: "image";
+      readonly tags: readonly string[];
+      readonly pushes?: boolean;
+      readonly planId?: string;
+      readonly isForDeploy?: boolean;
+    }
   /** The target's file system as a plain tar. */
   | { readonly kind: "files"; readonly take: (tar: AsyncIterable<Uint8Array>) => Promise<void> }
   /** "check" runs no step. */

@@ -37,7 +37,7 @@ export interface ImageComponents {
   readonly loginsFor: (registry: string, signal: AbortSignal, serviceId?: string) => Promise<readonly RegistryLogin[]>;
 }
 
-type ImageUses = Pick<ImageStoreOptions, "inUse" | "named" | "namedByContainers" | "keptLayers">;
+type ImageUses = Pick<ImageStoreOptions, "inUse" | "named" | "namedByContainers" | "keptLayers" | "onBuildsRemoved">;
 
 export function createImages(options: SubsystemOptions, uses: ImageUses): ImageComponents {
   const { clock, hostCredentials, isMember, logger, random, stateDir } = options;
@@ -54,6 +54,7 @@ export function createImages(options: SubsystemOptions, uses: ImageUses): ImageC
       querySoleManager: options.querySoleManager,
       queryLeader: (held, until) => peers.tracker.needed(held, until),
     }),
+    queryBuilds: (held, until) => peers.tracker.builds(held, until),
     registryOf: (repository) => {
       if (repository === FILES_REPOSITORY) return undefined;
       const reference = parseImageReference(repository);

@@ -75,6 +75,7 @@ export async function openAgentComponents(
         .map((container) => container.view().config.container)
         .flatMap(({ image, mounts }) => [image, ...mounts.filter(isImageMount).map(({ source }) => source)]),
     keptLayers: () => records.layers(),
+    onBuildsRemoved: async (removed) => (hasBuildCache() ? (await builds.builder()).forget(removed) : undefined),
   });
   const volumeParts: VolumeComponents = createVolumes(options, events, {
     containers: () => engine.list(),

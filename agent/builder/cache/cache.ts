@@ -8,7 +8,7 @@ import { errorText } from "../../../proto/base/errors.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { BuildStore } from "../../image/store/build-store.ts";
 import { directoryBytes } from "../../volume/size.ts";
-import type { CachePruneOptions, CacheRecord } from "../types.ts";
+import type { CachePruneOptions, CacheRecord, RemovedBuild } from "../types.ts";
 import type { CacheRecords, RecordsOptions, StoredRecord } from "./records.ts";
 
 const RECORDS_MAX = 10_000;
@@ -116,6 +116,19 @@ export class BuildCache {
       bytes += record.sizeBytes;
       return (keepBytes === 0 || bytes > keepBytes) && record.lastUsedAtMs <= untilMs && matches(record);
     });
+  }
+
+  /** A build's timestamp also finds the steps of its other stages. Cache mounts stay, because they do not pile up. */
+  async forget(images: readonly RemovedBuild[]): Promise<void> {
+    const shared = this.#options.store.inImages();
+    const isOfThem = ({ lastUsedAtMs, layer }: StoredRecord): boolean =>
+      layer !== undefined &&
+      !shared.has(layer.chainId) &&
+      images.some(({ cameAtMs, layers }) => lastUsedAtMs <= cameAtMs && layers.includes(layer.chainId));
+    const builds = new Set(this.records.all().flatMap((record) => (isOfThem(record) ? record.lastUsedAtMs : [])));
+    await this.#remove(
+      ({ isShared, lastUsedAtMs, type }) => !isShared && type !== "exec.cachemount" && builds.has(lastUsedAtMs),
+    );
   }
 
   /** Measures in the background, because a compiler cache can hold hundreds of thousands of files. */

@@ -12,6 +12,7 @@ import type { Origin } from "../../image/content.ts";
 import { parseImageDocument, parseJson, sha256 } from "../../image/image-config.ts";
 import { matchingPlatforms, runsOn } from "../../image/platform.ts";
 import type { BuiltImage, Layers } from "../../image/store/build-store.ts";
+import { BUILD } from "../../image/store/image-metadata.ts";
 import { registryOrigin } from "../../image/transfer/registry-access.ts";
 import type { StepOutcome } from "../cache/keys.ts";
 import { exportCache } from "../cache/remote.ts";
@@ -67,7 +68,9 @@ async function exportImage(job: Job, built: Built, shown: StepReporter): Promise
   for (const { layers } of images) await checkLayers(job, layers);
   shown.report({ text: "exporting layers", isDone: true });
   const own = defined(matchingPlatforms(images, { ...hostPlatform, isExact: false })[0] ?? images[0], "an image");
-  const naming = { tags, tagStacks: job.request.restriction?.images.claim(tags), isDryRun: job.preview !== undefined };
+  const { output, restriction } = job.request;
+  const mark = output.kind === "image" && output.isForDeploy === true ? BUILD : undefined;
+  const naming = { tags, tagStacks: restriction?.images.claim(tags), mark, isDryRun: job.preview !== undefined };
   const { digest, id, isNew } = await (images.length > 1
     ? pins.listIndex({ images, own }, naming, signal)
     : pins.list(own, naming, signal));

@@ -6,6 +6,7 @@ import type { BackupSource } from "../../../proto/model/image/backup.ts";
 import { type ChosenImage, type Document, chooseImage } from "../choose-image.ts";
 import { DOCUMENT_BYTES_MAX, invalidImage, sha256 } from "../image-config.ts";
 import { isDocument, parseManifest } from "../manifest.ts";
+import { BUILD, type CleanupMark } from "../store/image-metadata.ts";
 import { findImage, requireImage, withTags } from "../store/naming.ts";
 import { localOrigin } from "../transfer/local-origin.ts";
 import { ProgressFeed } from "../transfer/progress-feed.ts";
@@ -33,7 +34,10 @@ export async function* restoreImages(
       await storage.change((images) => {
         const free = tags.filter(({ tag }) => source.only === undefined && findImage(images, tag) === undefined);
         const tagStacks = Object.fromEntries(free.map(({ stacks, tag }) => [tag, stacks]));
-        return withTags(images, requireImage(images, digest).image, Object.keys(tagStacks), { tagStacks });
+        return withTags(images, requireImage(images, digest).image, Object.keys(tagStacks), {
+          tagStacks,
+          mark: markOf(entry),
+        });
       });
     } catch (failure) {
       signal.throwIfAborted();
@@ -92,9 +96,22 @@ async function load(
   const beside = entry.content.filter((blob) => !own.some(({ digest }) => digest === blob.digest));
   const origins = [{ ...localOrigin(source.read), name: "the backup" }];
   await intake.arrive(
-    { chosen, beside, origins, tags: [], from: "here", repositories: [], feed: new ProgressFeed() },
+    {
+      chosen,
+      beside,
+      origins,
+      tags: [],
+      from: "here",
+      repositories: [],
+      mark: markOf(entry),
+      feed: new ProgressFeed(),
+    },
     signal,
   );
+}
+
+function markOf({ isBuild }: CatalogEntry): CleanupMark | undefined {
+  return isBuild === true ? BUILD : undefined;
 }
 
 async function readVerified({ read }: BackupSource, digest: string, bytesMax: number): Promise<Buffer> {

@@ -38,7 +38,7 @@ export class ServiceImages {
       const needs = await this.#needed(rest.map(heldImage), signal);
       for (const image of rest) {
         const reason = await reasonToKeep(image, { needs, registries }, signal);
-        if (reason !== undefined) kept.set(image.id, `Kept image ${title(image)}: ${reason}`);
+        if (reason !== undefined) kept.set(image.id, keptText(image, reason));
       }
       if (needs === "unknown") break;
       rest = rest.filter(({ id }) => !kept.has(id));
@@ -114,6 +114,10 @@ async function isPulled(image: StoredImage, registries: RegistryCheck, signal: A
 
 export function heldImage({ id, roots, tags }: StoredImage): HeldImage {
   return { id, tags, digests: roots.flatMap(({ manifests }) => manifests.map(({ digest }) => digest)) };
+}
+
+export function keptText(image: StoredImage, reason: string): string {
+  return `Kept image ${title(image)}: ${reason}`;
 }
 
 function title({ id, tags }: StoredImage): string {

@@ -7,6 +7,8 @@ import type { StoreUsage } from "../store/api.ts";
 
 export interface Sizes {
   readonly images: Images;
+  /** The IDs of images that stay although no container uses them. */
+  readonly retained: ReadonlySet<string>;
   /** Returns an unpacked layer's size, by chain ID. */
   readonly layerBytes: (chainId: string) => number;
   /** Returns a blob's size by digest, or 0 if it was removed. */
@@ -35,7 +37,9 @@ export function usageOf(sizes: Sizes): StoreUsage {
     images,
     sizeBytes: sum(all.map(({ bytes }) => bytes)),
     reclaimableBytes: sum(
-      all.filter(({ ids }) => ids.every((id) => sizes.containers(id) === 0)).map(({ bytes }) => bytes),
+      all
+        .filter(({ ids }) => ids.every((id) => sizes.containers(id) === 0 && !sizes.retained.has(id)))
+        .map(({ bytes }) => bytes),
     ),
   };
 }

@@ -9,6 +9,7 @@ import type { Logger } from "../../../proto/base/log.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import { retry } from "../../../proto/base/retry.ts";
 import type {
+  BuildsResponse,
   FindTagRequest,
   HeldImage,
   ImageSource,
@@ -189,6 +190,17 @@ export class TrackerClient {
       needs.push(...(await client.needed(request, { signal, timeoutMs: REPLY_TIMEOUT_MS })).needs);
     }
     return needs;
+  }
+
+  /** Returns undefined if there is no leader, or it does not know the call. */
+  async builds(images: readonly HeldImage[], signal: AbortSignal): Promise<BuildsResponse | undefined> {
+    try {
+      return await this.#client?.builds({ images }, { signal, timeoutMs: REPLY_TIMEOUT_MS });
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!isSwarmError(error)) throw error;
+      return undefined;
+    }
   }
 
   /** Makes a call that is safe to repeat, and outlasts an election. */

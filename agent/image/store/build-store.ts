@@ -50,7 +50,7 @@ export interface ListedImage {
 }
 
 /** The tags of a built image, in familiar form. */
-export type Naming = Pick<IngestRequest, "tags" | "tagStacks"> & {
+export type Naming = Pick<IngestRequest, "mark" | "tags" | "tagStacks"> & {
   /** Only computes the result. */
   readonly isDryRun?: boolean;
 };
@@ -246,9 +246,13 @@ export class LayerPins implements AsyncDisposable {
     const isRecorded = Object.keys(naming.tagStacks ?? {}).every((key) => known?.tagStacks?.[key] !== undefined);
     if (known !== undefined && isRecorded && naming.tags.every(isNamed)) {
       const renewed = { ...naming, atMs: this.#storage.tagClock.now(naming.tags) };
-      // A deployer may have assigned the tags on another manager in the meantime.
-      if (naming.tagStacks !== undefined && naming.isDryRun !== true)
-        await this.#storage.change((images) => withTags(images, images.get(id) ?? known, naming.tags, renewed));
+      // A deployer may have assigned the tags on another manager in the meantime. A mark is renewed or removed.
+      const nowMs = this.#storage.clock.now();
+      const age = naming.mark && { cameAtMs: nowMs, lastUsedAtMs: nowMs };
+      if ((naming.tagStacks ?? known.mark) !== undefined && naming.isDryRun !== true)
+        await this.#storage.change((images) =>
+          withTags(images, { ...(images.get(id) ?? known), ...age }, naming.tags, renewed),
+        );
       return { id, digest: digestOf(known), isNew: false };
     }
     const chosen = manifestFor({ config, layers: layers.map(({ blob }) => blob) });

@@ -30,6 +30,17 @@ export interface ImageRoot {
 /** By tag, the stacks whose deployers may use it (proto/model/users/images.ts). */
 export type TagStacks = Readonly<Record<string, readonly string[]>>;
 
+/** Set while no user has built, loaded, pulled or tagged the image on this node. See cleanup/old-builds.ts. */
+export interface CleanupMark {
+  /** It was built for a deploy. Otherwise it was fetched by digest, and only the leader knows what it is. */
+  readonly isBuild: boolean;
+  /** The ID of the cluster that has deployed it since it was last built. */
+  readonly deployedIn?: string | undefined;
+}
+
+export const BUILD: CleanupMark = { isBuild: true };
+export const COPY: CleanupMark = { isBuild: false };
+
 export interface ImageMetadata {
   /** The first root provides the image's digest. */
   readonly roots: readonly ImageRoot[];
@@ -41,6 +52,7 @@ export interface ImageMetadata {
   readonly taggedAtMs?: Readonly<Record<string, number | undefined>> | undefined;
   /** See inherited.ts. It may also list tags that the image no longer has. */
   readonly inheritedTags?: readonly string[] | undefined;
+  readonly mark?: CleanupMark | undefined;
   readonly cameAtMs: number;
   /** When a container last used the image. */
   readonly lastUsedAtMs: number;
@@ -76,8 +88,8 @@ export class MetadataFile {
   /** Serializes the metadata as a file to be written. */
   file(images: Iterable<ImageMetadata & { readonly id: string }>): DurableFile {
     const entries = [...images].map(
-      ({ id, roots, pulledTags, tagStacks, taggedAtMs, inheritedTags, cameAtMs, lastUsedAtMs }) => {
-        return [id, { roots, pulledTags, tagStacks, taggedAtMs, inheritedTags, cameAtMs, lastUsedAtMs }] as const;
+      ({ id, roots, pulledTags, tagStacks, taggedAtMs, inheritedTags, mark, cameAtMs, lastUsedAtMs }) => {
+        return [id, { roots, pulledTags, tagStacks, taggedAtMs, inheritedTags, mark, cameAtMs, lastUsedAtMs }] as const;
       },
     );
     const bytes = Buffer.from(JSON.stringify({ version: VERSION, images: Object.fromEntries(entries) }));
@@ -99,6 +111,7 @@ export function namedRoots({ roots }: ImageMetadata): readonly ImageRoot[] {
 /** One entry for each digest that a service can pin the image by. */
 export function inventoryOf({
   document,
+  mark,
   roots,
 }: ImageMetadata & { readonly document: ImageDocument }): readonly InventoryImage[] {
   const filesStack = filesStackOf(document);
@@ -108,6 +121,7 @@ export function inventoryOf({
       publishedIn: isInRegistry ? repositories.slice(0, PUBLISHED_IN_MAX) : [],
       isLocal: !isInRegistry && repositories.length === 0,
       ...(filesStack !== undefined && { filesStack }),
+      ...(mark?.isBuild === true && { isBuild: true }),
     })),
   );
 }

@@ -14,11 +14,13 @@ import { removeTree } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { HOST_ARCHITECTURE } from "../../../proto/base/host-architecture.ts";
 import type { Logger } from "../../../proto/base/log.ts";
+import { Notifier } from "../../../proto/base/notifier.ts";
 import type { Random } from "../../../proto/base/random.ts";
+import { Group } from "../../../proto/base/task-group.ts";
 import type { InventoryImage, InventoryTag } from "../../../proto/gen/blobs.ts";
 import type { Image, ImageProgress, LoadedBackupImage } from "../../../proto/gen/local.ts";
 import type { BackupImage, BackupSource, ExportedImages } from "../../../proto/model/image/backup.ts";
-import { type ImageReference, tagOfImage } from "../../../proto/model/image/reference.ts";
+import type { ImageReference } from "../../../proto/model/image/reference.ts";
 import type { OwnedTag } from "../../../proto/model/users/images.ts";
 import { exportImages } from "../backup/export.ts";
 import { restoreImages } from "../backup/restore.ts";
@@ -30,7 +32,7 @@ import { Cleaner, type CleanupThresholds, type DiskUse } from "../cleanup/cleane
 import type { ManifestBytes, Origin, OutgoingImage } from "../content.ts";
 import { type Derivation, deriveImage } from "../derive.ts";
 import { DOCUMENT_BYTES_MAX, type ImageDocument } from "../image-config.ts";
-import { describeImage, newestFirst, repoDigests, sizeOf } from "./describe.ts";
+import { describeImage, newestFirst, sizeOf } from "./describe.ts";
 import { type TagStacks, digestOf, inventoryOf, type ImageMetadata } from "./image-metadata.ts";
 import { inventoryTagsOf } from "../lookup/inventory-tags.ts";
 import type { StoredImage } from "./image-index.ts";
@@ -51,12 +53,14 @@ import {
 import { mediaTypeOf } from "../manifest.ts";
 import { configPlatform, matchingPlatforms, type Platform, platformText, type TargetPlatform } from "../platform.ts";
 import { prepareOutgoing } from "../transfer/outgoing.ts";
-import { prunable, spareTags, usedWithSeveralTags } from "../cleanup/prune.ts";
+import type { OldBuildsDeps } from "../cleanup/old-builds.ts";
+import { awaitsDeploy, mayBeBuild } from "../cleanup/prune.ts";
+import { pruneImages } from "../cleanup/prune-images.ts";
 import { pullImage } from "../transfer/pull.ts";
 import { RegistryCheck } from "../cleanup/registry-check.ts";
 import { saveImages } from "../archive/save.ts";
 import type { Sender } from "../transfer/sendable.ts";
-import { type ClusterNeeds, ServiceImages } from "../cleanup/service-images.ts";
+import { type ClusterNeeds, ServiceImages, heldImage } from "../cleanup/service-images.ts";
 import type { FoundImage, HistoryLine, Pruned, PruneOptions, PullRequest, StoreUsage } from "./api.ts";
 import { bytesOf, type MakeRoom } from "../transfer/fetch-image.ts";
 import { usageOf } from "../cleanup/usage.ts";
@@ -64,7 +68,10 @@ import { ProjectFileStore } from "./project-files.ts";
 import { removeBuiltImages } from "../cleanup/built-images.ts";
 import type { BuiltImage } from "../../../proto/gen/volume-jobs.ts";
 
-export interface ImageStoreOptions extends Pick<ImageStorageOptions, "keptLayers" | "storage"> {
+export interface ImageStoreOptions
+  extends
+    Pick<ImageStorageOptions, "keptLayers" | "storage">,
+    Partial<Pick<OldBuildsDeps, "onBuildsRemoved" | "queryBuilds">> {
   /** `<state>/images`. Only this store writes there. */
   readonly dir: string;
   readonly clock: Clock;
@@ -110,12 +117,17 @@ export class ImageStore {
   readonly #sender: Sender;
   readonly #cleaner: Cleaner;
   readonly #services: ServiceImages;
+  readonly #changed = new Notifier();
 
   constructor(options: ImageStoreOptions) {
     this.#options = options;
     const architecture = options.architecture ?? HOST_ARCHITECTURE;
     this.#hostPlatform = { os: "linux", architecture, variant: "", isExact: false };
-    this.#storage = new ImageStorage(options);
+    const onChange = (): void => {
+      options.onChange?.();
+      this.#changed.raise();
+    };
+    this.#storage = new ImageStorage({ ...options, onChange });
     const {
       cleaning = { fromPercent: 100, toPercent: 100 },
       inUse,
@@ -148,9 +160,18 @@ export class ImageStore {
     await this.#storage.open();
   }
 
-  /** Monitors disk usage until `signal` aborts, removing data that can be fetched again when the disk fills up. */
+  /** Until `signal` aborts, removes old builds, and data that can be fetched again when the disk fills up. */
   async run(signal: AbortSignal): Promise<void> {
-    await this.#cleaner.run(signal);
+    const group = new Group(signal);
+    group.spawn((stop) => this.#cleaner.run(stop));
+    group.spawn(async (stop) => {
+      const { queryBuilds } = this.#options;
+      if (queryBuilds === undefined) return;
+      while (!this.#storage.images.values().some(mayBeBuild)) await this.#changed.wait(stop);
+      const { followBuilds } = await import("../cleanup/old-builds.ts");
+      await followBuilds({ ...this.#options, queryBuilds, storage: this.#storage }, this.#changed, stop);
+    });
+    await group.join();
   }
 
   /** Runs one cleanup check now. */
@@ -330,34 +351,9 @@ export class ImageStore {
   }
 
   /** Removes unused images: untagged ones, or all. Keeps those that services need and no registry has. */
-  async prune(options: PruneOptions, signal: AbortSignal): Promise<Pruned> {
-    signal.throwIfAborted();
-    const containers = (id: string): number => this.#options.inUse().get(id) ?? 0;
-    const candidates = prunable(this.#storage.images, { ...options, containers });
-    const kept = await this.#services.irreplaceable(candidates, this.#registryCheck(), signal);
-    // An image that was added or tagged in the meantime was not checked.
-    const checked = new Map(candidates.filter(({ id }) => !kept.has(id)).map(({ id, tags }) => [id, tags]));
-    const isChecked = ({ id, tags }: StoredImage): boolean =>
-      checked.has(id) && tags.every((tag) => checked.get(id)?.includes(tag));
-    const before = await this.usage();
-    let pruned: readonly StoredImage[] = [];
-    await this.#storage.change((images) => {
-      pruned = prunable(images, { ...options, containers }).filter(isChecked);
-      const ids = new Set(pruned.map(({ id }) => id));
-      return ids.size === 0 ? images : new Map([...images].filter(([id]) => !ids.has(id)));
-    });
-    const layers = await this.#storage.discard(pruned);
-    const spare = await this.#removeSpareTags(
-      usedWithSeveralTags(this.#storage.images, { ...options, containers }),
-      signal,
-    );
-    const after = await this.usage();
-    return {
-      untagged: [...spare, ...pruned.flatMap((image) => [...image.tags, ...repoDigests(image)])],
-      deleted: [...pruned.map(({ id }) => id), ...layers],
-      freedBytes: Math.max(0, before.sizeBytes - after.sizeBytes),
-      kept: [...kept.values()],
-    };
+  prune(options: PruneOptions, signal: AbortSignal): Promise<Pruned> {
+    const deps = { ...this.#options, storage: this.#storage, services: this.#services, usage: () => this.usage() };
+    return pruneImages({ ...deps, registries: this.#registryCheck() }, options, signal);
   }
 
   removeBuilt(built: readonly BuiltImage[], signal: AbortSignal): Promise<void> {
@@ -365,27 +361,22 @@ export class ImageStore {
     return removeBuiltImages({ inUse, named, needed, storage: this.#storage }, built, signal);
   }
 
-  async #removeSpareTags(used: readonly StoredImage[], signal: AbortSignal): Promise<readonly string[]> {
-    if (used.length === 0) return [];
-    const needed = await this.#services.references(used, signal);
-    const references = [...needed, ...(this.#options.namedByContainers?.() ?? [])];
-    const named = new Set(references.map((reference) => tagOfImage(reference.replace(/@.*/, ""))));
-    let spare: readonly string[] = [];
-    await this.#storage.change((images) => {
-      // An image that was tagged in the meantime was not checked.
-      spare = used
-        .filter(({ id, tags }) => String(images.get(id)?.tags) === String(tags))
-        .flatMap((image) => spareTags(image, named));
-      return spare.reduce((rest, ref) => planRemoval(rest, { ref, force: false, containers: () => 1 }).images, images);
-    });
-    return spare;
+  /** The IDs of the unused images that a prune would keep, as far as that is known without asking a registry. */
+  async retained(signal: AbortSignal): Promise<ReadonlySet<string>> {
+    const { clock, needed = () => Promise.resolve([]) } = this.#options;
+    const local = [...this.#storage.images.values()].filter(({ roots }) => !roots.some((root) => root.isInRegistry));
+    const needs = await needed(local.map(heldImage), signal);
+    const fresh = local.filter((image) => awaitsDeploy(image, clock.now()));
+    return new Set([...(needs === "unknown" ? local : needs), ...fresh].map(({ id }) => id));
   }
 
-  usage(): Promise<StoreUsage> {
+  /** The space of `retained` images is not reclaimable. */
+  usage(retained: ReadonlySet<string> = new Set()): Promise<StoreUsage> {
     const { content, images, layers } = this.#storage;
     const inUse = this.#options.inUse();
     const sizes = {
       images,
+      retained,
       layerBytes: (chainId: string) => layers.sizeBytes(chainId),
       contentBytes: (digest: string) => content.sizeBytes(digest),
       containers: (id: string) => inUse.get(id) ?? 0,

@@ -14,7 +14,7 @@ import { archiveImages, synthesizeManifest } from "../archive/images.ts";
 import type { ChosenImage } from "../choose-image.ts";
 import type { Descriptor, Origin } from "../content.ts";
 import type { ImageStorage } from "./image-storage.ts";
-import type { ImageRoot, TagStacks } from "./image-metadata.ts";
+import type { CleanupMark, ImageRoot, TagStacks } from "./image-metadata.ts";
 import { type ImageRunConfig, chainIds, sha256 } from "../image-config.ts";
 import { storedImage } from "./image-index.ts";
 import { localOrigin, withUseTracking } from "../transfer/local-origin.ts";
@@ -45,6 +45,7 @@ export interface IngestRequest {
   readonly tags: readonly string[];
   readonly from: "registry" | "here";
   readonly tagStacks?: TagStacks | undefined;
+  readonly mark?: CleanupMark | undefined;
   /** The repositories in which the image has this digest, such as "docker.io/library/nginx". */
   readonly repositories: readonly string[];
   /** See PullRequest. */

@@ -2,6 +2,7 @@
 
 import type { Inheritance } from "../../../proto/gen/streams.ts";
 import type { Images } from "./image-index.ts";
+import { COPY } from "./image-metadata.ts";
 import { findImage, parseNewTag, requireImage, withTags, withoutTag } from "./naming.ts";
 
 export interface InheritedName extends Inheritance {
@@ -17,6 +18,7 @@ export function withInheritance(images: Images, { isWithdrawn, name, ref, stacks
   if (!isWithdrawn)
     return withTags(images, requireImage(images, ref).image, [tag], {
       from: "inherited",
+      mark: COPY,
       tagStacks: { [tag]: stacks },
     });
   return withoutTag(images, tag);

@@ -5,7 +5,7 @@ import { type SwarmError, invalid, preconditionError } from "../../../proto/base
 import { familiarReference, parseImageReference } from "../../../proto/model/image/reference.ts";
 import { noSuchImage } from "../../../proto/model/image/no-such-image.ts";
 import type { OwnedTag } from "../../../proto/model/users/images.ts";
-import type { ImageRoot, TagStacks } from "./image-metadata.ts";
+import type { CleanupMark, ImageRoot, TagStacks } from "./image-metadata.ts";
 import type { Images, StoredImage } from "./image-index.ts";
 
 export type ImageMatch =
@@ -82,6 +82,7 @@ export function parseNewTag(text: string): string {
 /**
  * Returns `images` with `image` added under `tags`. Any other image loses those tags and may become untagged. `from`
  * says whether a registry or a local user assigned them. A tag keeps its stacks only while it stays on the same image.
+ * Without `mark`, the image becomes a user's, and no later mark changes that.
  */
 export function withTags(
   images: Images,
@@ -90,10 +91,12 @@ export function withTags(
   {
     atMs,
     from = "here",
+    mark,
     tagStacks,
   }: {
     readonly atMs?: number;
     readonly from?: "registry" | "here" | "inherited";
+    readonly mark?: CleanupMark | undefined;
     readonly tagStacks?: TagStacks | undefined;
   } = {},
 ): Images {
@@ -117,6 +120,7 @@ export function withTags(
       [...(own?.tags ?? []), ...tags].map((tag) => [tag, tags.includes(tag) ? atMs : own?.taggedAtMs?.[tag]]),
     ),
     inheritedTags: [...others(own?.inheritedTags ?? []), ...(from === "inherited" ? tags : [])],
+    mark: own === undefined ? mark : mark && own.mark && (mark.isBuild ? mark : own.mark),
     cameAtMs: Math.max(image.cameAtMs, own?.cameAtMs ?? 0),
     lastUsedAtMs: Math.max(image.lastUsedAtMs, own?.lastUsedAtMs ?? 0),
   });

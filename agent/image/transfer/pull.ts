@@ -13,6 +13,7 @@ import { parseManifest, referencedDescriptors } from "../manifest.ts";
 import { parsePlatform, type TargetPlatform } from "../platform.ts";
 import { ProgressFeed } from "./progress-feed.ts";
 import type { PullRequest } from "../store/api.ts";
+import { COPY } from "../store/image-metadata.ts";
 import { bytesOf } from "./fetch-image.ts";
 
 const PLATFORMS_MAX = 32;
@@ -59,6 +60,7 @@ async function pull(
     isReplica: request.isReplica === true,
     isNamed: request.isNamed === true,
     tags: reference.digest === undefined ? [nameOf(reference)] : [],
+    mark: reference.digest === undefined ? undefined : COPY,
     repositories: [`${reference.domain}/${reference.path}`],
   };
   await intake.arrive(arrival, signal);

@@ -6,7 +6,7 @@ import { decompress, gzip, removeTree } from "../../../native/index.ts";
 import { synthesizeManifest } from "../archive/images.ts";
 import type { Descriptor, Origin } from "../content.ts";
 import { parseJson, record } from "../image-config.ts";
-import { type ImageRoot, namedRoots } from "../store/image-metadata.ts";
+import { COPY, type ImageRoot, namedRoots } from "../store/image-metadata.ts";
 import type { StoredImage } from "../store/image-index.ts";
 import type { ImageStorage } from "../store/image-storage.ts";
 import { withTags } from "../store/naming.ts";
@@ -49,7 +49,7 @@ export async function sendable(
       : await (plain === undefined ? packed(storage, image, signal) : compressed(storage, plain, signal));
     await storage.change((images) => {
       const now = images.get(image.id);
-      return now === undefined ? images : withTags(images, { ...now, roots: [...now.roots, root] }, []);
+      return now === undefined ? images : withTags(images, { ...now, roots: [...now.roots, root] }, [], { mark: COPY });
     });
     storage.settleSoon();
     const why =

@@ -3,7 +3,7 @@
 import { errorText, invalid } from "../../../proto/base/errors.ts";
 import { asWarning } from "../../../proto/base/warning.ts";
 import { SolveRequest, type TypedOption } from "../../../proto/gen/buildkit.ts";
-import { type BuildJob, splitCommas, PREVIEW } from "../../../proto/model/image/build-job.ts";
+import { type BuildJob, splitCommas, FOR_DEPLOY, PREVIEW } from "../../../proto/model/image/build-job.ts";
 import { parseImageReference } from "../../../proto/model/image/reference.ts";
 import { asObject, configPath, readConfig } from "../../docker/credentials/config-file.ts";
 import { extraHost } from "../container/flags/networks.ts";
@@ -47,7 +47,9 @@ function exportersOf({ tags }: BuildJob, output: Output): readonly TypedOption[]
   if (kind === "preview")
     return [{ type: PREVIEW, attributes: { name: tags.map(checkedTag).join(","), plan: output.planId } }];
   if (kind === "folder" || kind === "archive") return [{ type: "tar", attributes: {} }];
-  return kind === "image" ? [{ type: "moby", attributes: nonEmpty({ name: tags.map(checkedTag).join(",") }) }] : [];
+  if (kind !== "image") return [];
+  const attributes = { name: tags.map(checkedTag).join(","), [FOR_DEPLOY]: output.isForDeploy === true ? "true" : "" };
+  return [{ type: "moby", attributes: nonEmpty(attributes) }];
 }
 
 function checkedTag(tag: string): string {

@@ -9,7 +9,12 @@ import { readBounded } from "../../client/small-files.ts";
 import { splitCommas } from "../../../proto/model/image/build-job.ts";
 
 export type Output =
-  | { readonly kind: "image"; readonly tags: readonly string[]; readonly pushes: boolean }
+  | {
+      readonly kind: "image";
+      readonly tags: readonly string[];
+      readonly pushes: boolean;
+      readonly isForDeploy?: boolean;
+    }
   /** Builds with the same ID can start from each other's images. */
   | { readonly kind: "preview"; readonly planId: string }
   /** An archive without a path is written to stdout. */
@@ -17,6 +22,8 @@ export type Output =
   | { readonly kind: "cache" | "check" };
 
 export const IMAGE: Output = { kind: "image", tags: [], pushes: false };
+/** The cluster removes such an image once no release needs it. */
+export const DEPLOY_IMAGE: Output = { ...IMAGE, isForDeploy: true };
 
 /** Errors mention only keys, because a value may be a secret typed in the wrong place. */
 function attributesOf(

@@ -10,10 +10,16 @@ export interface ToNodesOptions {
   /** Empty means all nodes that are up. */
   readonly nodes: readonly string[];
   readonly quiet: boolean;
+  /** As in SendImageRequest. */
+  readonly forStack?: string;
 }
 
 /** Displays each node's progress. Exits with 1 if any node did not receive the image. */
-export async function pushToNodes(context: Context, ref: string, { nodes, quiet }: ToNodesOptions): Promise<void> {
+export async function pushToNodes(
+  context: Context,
+  ref: string,
+  { forStack, nodes, quiet }: ToNodesOptions,
+): Promise<void> {
   const { signal, stdout } = context;
   const { image } = await (await context.local()).inspectImage({ ref }, { signal });
   if (image === undefined) throw notFound(`No such image: ${ref}`);
@@ -27,7 +33,8 @@ export async function pushToNodes(context: Context, ref: string, { nodes, quiet 
   const control = await context.control();
   const screen = new Screen(context);
   const latest = new Map<string, SendImageMessage>();
-  for await (const message of control.sendImage({ digest: image.digest, name, nodeRefs: nodes }, { signal })) {
+  const request = { digest: image.digest, name, nodeRefs: nodes, ...(forStack !== undefined && { forStack }) };
+  for await (const message of control.sendImage(request, { signal })) {
     latest.set(message.nodeId, message);
     const isShown = stdout.isTTY === true || message.ended;
     if (isShown && !quiet)
@@ -39,7 +46,8 @@ export async function pushToNodes(context: Context, ref: string, { nodes, quiet 
     context.exit(1);
     if (quiet) for (const message of failed) inform(context, lineOf(message));
   }
-  if (!quiet) print(context, `${name}: on ${latest.size - failed.length} of ${latest.size} nodes`);
+  if (!quiet && forStack === undefined)
+    print(context, `${name}: on ${latest.size - failed.length} of ${latest.size} nodes`);
 }
 
 function lineOf({ doneBytes, ended, error, nodeName, totalBytes }: SendImageMessage): string {

@@ -1,4 +1,4 @@
-// `stack deploy --build`: builds a stack's images on this node and pushes them to the other nodes.
+// `stack deploy --build`: builds a stack's images on this node and sends them to the nodes that run the stack.
 
 import { defined } from "../../../proto/base/assert.ts";
 import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
@@ -8,7 +8,7 @@ import { type BuildJob, CACHE_NAMESPACE_ARG, PREVIEW } from "../../../proto/mode
 import type { ServiceBuild } from "../../docker/compose/stack/builds.ts";
 import { progressMode } from "../build/progress/display.ts";
 import { solve } from "../build/solve.ts";
-import { IMAGE, type Output } from "../build/values.ts";
+import { DEPLOY_IMAGE, type Output } from "../build/values.ts";
 import { type Context, inform } from "../context.ts";
 import { pushToNodes } from "../image/to-nodes.ts";
 import type { Pinned } from "../../client/operations/service/images.ts";
@@ -27,7 +27,7 @@ export async function buildImages(
   const info = await local.info({}, { signal });
   if (!info.isManager)
     throw preconditionError('This node is not a swarm manager: deploy on one, or run "tsswarm swarm init"');
-  const output: Output = plan ? { kind: "preview", planId: newId(systemRandom) } : IMAGE;
+  const output: Output = plan ? { kind: "preview", planId: newId(systemRandom) } : DEPLOY_IMAGE;
   for (const { service, image: name, job } of builds) {
     if (!plan) await postponeExpiry(context, stack);
     if (!quiet) inform(context, `Building ${name} for service ${service}`);
@@ -55,7 +55,7 @@ export async function buildImages(
   }
   // A failed push does not fail the deploy, because that node fetches the image from the others when a task needs it.
   const lenient = { ...context, exit: () => undefined };
-  for (const name of plan ? [] : built.keys()) await pushToNodes(lenient, name, { nodes: [], quiet });
+  for (const name of plan ? [] : built.keys()) await pushToNodes(lenient, name, { nodes: [], quiet, forStack: stack });
   return built;
 }
 

@@ -16,7 +16,8 @@ export async function* diskUsage(
   { engine, executor, files, images, logs, storage, volumeReporter, volumes }: AgentComponents,
   signal: AbortSignal,
 ): AsyncGenerator<DiskUsageResponse> {
-  const usage = await images.usage();
+  // Without a session there may be no leader, and a report of disk usage does not wait for one.
+  const usage = await images.usage(volumeReporter.isConnected ? await images.retained(signal) : undefined);
   const { reclaimableBytes, sizeBytes } = usage;
   yield DiskUsageResponse.create({ imagesBytes: sizeBytes, imagesReclaimableBytes: reclaimableBytes });
   const byId = new Map(usage.images.map((image) => [image.id, image]));

@@ -65,6 +65,7 @@ export const ACCESS: AccessTable = {
     find: NODES,
     mayRead: NODES,
     needed: NODES,
+    builds: NODES,
     findTag: NODES,
     trustsRegistry: NODES,
     // These check the stored role, because a promoted node's session still uses its worker certificate.

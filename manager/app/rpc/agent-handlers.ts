@@ -117,6 +117,7 @@ export function imageSourcesHandlers({
     remove: (request, context) => Promise.try(() => leader(context).remove(request, context)),
     leaseBuildSlot: (request, context) => Promise.try(() => leader(context).leaseBuildSlot(request, context)),
     trustsRegistry: (request, context) => Promise.try(() => leader(context).trustsRegistry(request, context)),
+    builds: (request, context) => Promise.try(() => leader(context).builds(request, context)),
     needed: (request, context) => Promise.try(() => leader(context).needed(request, context)),
   };
 }

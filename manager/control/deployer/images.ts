@@ -98,7 +98,8 @@ export function admitImages(
     },
 
     async *sendImage(request, context) {
-      const { digest, name: image } = request;
+      const { digest, forStack, name: image } = request;
+      if (forStack !== undefined) requireStack(user, forStack);
       const reference = parseImageReference(image);
       const admission = new Admission(deps, { user, logins: [], signal: context.signal });
       const wanted = { image, imageDigest: digest };

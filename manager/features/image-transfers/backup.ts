@@ -127,6 +127,7 @@ function localImages(deps: TransferDeps): readonly BackupImage[] {
       digest,
       name: repositoryOfImage(container.image) === undefined ? digest : imageWithDigest(container),
       tags: (names.get(digest) ?? []).map(({ stacks, tag }) => ({ tag, stacks })),
+      ...(locations.isBuild(digest) && { isBuild: true }),
     }))
     .sort((a, b) => a.name.localeCompare(b.name));
 }

@@ -135,14 +135,19 @@ export class ImageCopier {
     return scarce;
   }
 
-  /** Picks the best of the least-tried nodes. Managers are preferred, because they are already fully trusted. */
-  #target({ holder, targets }: ScarceImage, { counts }: Attempts): NormalizedNode | undefined {
+  /**
+   * Picks the best of the least-tried nodes. One that already runs the image is preferred, and then managers, because
+   * they are already fully trusted.
+   */
+  #target({ digest, holder, targets }: ScarceImage, { counts }: Attempts): NormalizedNode | undefined {
+    const unpacked = this.#options.sources.locations.nodesStoring(digest);
     const drawbacks = ({ description, id, role, spec }: NormalizedNode): readonly number[] =>
       [
         counts.get(id) ?? 0,
         description.diskNearlyFull,
         description.platform?.architecture !== holder.description.platform?.architecture,
         spec.availability === NodeSpec_Availability.DRAIN,
+        !unpacked.some((node) => node.id === id),
         role !== NodeRole.MANAGER,
       ].map(Number);
     return targets

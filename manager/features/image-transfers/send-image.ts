@@ -1,18 +1,19 @@
 // `image push --to-nodes`: makes nodes fetch an image from their peers before a task needs it. The data goes directly
-// from node to node.
+// from node to node. A deploy sends its builds in the same way, but only where build-targets.ts says.
 
 import { errorText, unavailable } from "../../../proto/base/errors.ts";
 import { MergedStream } from "../../../proto/base/merge.ts";
 import type { InventoryTag } from "../../../proto/gen/blobs.ts";
 import { SendImageMessage, type SendImageRequest } from "../../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
-import type { ImageOpen } from "../../../proto/gen/streams.ts";
 import { familiarReference, parseImageReference } from "../../../proto/model/image/reference.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import { emptyInput, type TaskStreams } from "../../mechanisms/calls/query-nodes.ts";
+import type { ImageLocations } from "../../mechanisms/dispatcher/images/locations.ts";
+import { type Transfer, buildTransfers } from "./build-targets.ts";
 import { findNode } from "../../lifecycle/nodes/nodes.ts";
 import { fieldError } from "../../mechanisms/validation/fields.ts";
 
@@ -30,7 +31,7 @@ export interface ImageGrants {
   send(nodeId: string, digest: string): () => void;
   /** Whether the node can fetch images from peers. */
   takesPart(nodeId: string): boolean;
-  readonly locations?: { filesStackOf(digest: string): string | undefined };
+  readonly locations?: Pick<ImageLocations, "filesStackOf" | "tagOn">;
 }
 
 const DIGEST = /^sha256:[0-9a-f]{64}$/;
@@ -41,7 +42,7 @@ const REFS_MAX = 1_000;
 /** Throws NotFound for an unknown node and InvalidArgument for an invalid image name or digest. */
 export async function* sendImage(
   deps: SendImageDeps,
-  { digest, name, nodeRefs }: SendImageRequest,
+  { digest, forStack, name, nodeRefs }: SendImageRequest,
   { signal }: CallContext,
 ): AsyncGenerator<SendImageMessage, void, undefined> {
   if (!DIGEST.test(digest)) throw fieldError("digest", "the digest must be sha256: followed by 64 hexadecimal digits");
@@ -55,13 +56,20 @@ export async function* sendImage(
   const image = { digest, name: familiar, isReplica: false, ...(owned && { owners: { stacks: owned.tag.stacks } }) };
   const view = deps.store.view();
   const isUp = ({ status }: NormalizedNode): boolean => status.state === NodeStatus_State.READY;
-  const nodes = nodeRefs.length === 0 ? [...view.nodes.all()].filter(isUp) : nodeRefs.map((ref) => findNode(view, ref));
+  const named = nodeRefs.length === 0 ? [...view.nodes.all()].filter(isUp) : nodeRefs.map((ref) => findNode(view, ref));
+  const nodes = [...new Map(named.map((node) => [node.id, node])).values()];
+  const transfers: readonly Transfer[] =
+    forStack === undefined
+      ? nodes.map((node) => ({ node, image }))
+      : buildTransfers(view, deps.imageRights?.locations, { image, nodes, stack: forStack });
   const merge = new MergedStream<SendImageMessage>();
-  const rest = new Map(nodes.map((node) => [node.id, node])).values();
+  const rest = transfers.values();
   const lane = async function* (): AsyncGenerator<SendImageMessage, void, undefined> {
-    for (const node of rest) yield* sendImageToNode(deps, { node, image }, signal);
+    for (const transfer of rest)
+      for await (const message of sendImageToNode(deps, transfer, signal))
+        if (transfer.image.removal === undefined || message.error !== "") yield message;
   };
-  for (let count = Math.min(CONCURRENCY_MAX, nodes.length); count > 0; count -= 1) merge.add(lane());
+  for (let count = Math.min(CONCURRENCY_MAX, transfers.length); count > 0; count -= 1) merge.add(lane());
   merge.seal();
   yield* merge;
 }
@@ -69,7 +77,7 @@ export async function* sendImage(
 /** Sends the image to one node. The last message carries the result. */
 export async function* sendImageToNode(
   { imageRights, streams }: SendImageDeps,
-  { image, node }: { readonly image: ImageOpen; readonly node: NormalizedNode },
+  { image, node }: Transfer,
   signal: AbortSignal,
 ): AsyncGenerator<SendImageMessage, void, undefined> {
   const of = { nodeId: node.id, nodeName: nodeName(node) };

@@ -1,6 +1,6 @@
 // Lists the images that the cluster needs: those in each service's current, previous and last working spec, even
-// without tasks, and those that a running stack deployment will use or may roll back to. Nodes remove project
-// files by themselves, so those of every revision count too.
+// without tasks, those of every retained release, and those that a running stack deployment will use or may roll back
+// to. Nodes remove project files by themselves, so those of every revision count too.
 
 import { seedOf } from "../../../proto/model/volume/jobs.ts";
 import type { HeldImage, NeededImage } from "../../../proto/gen/blobs.ts";
@@ -12,15 +12,17 @@ import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { maintenanceOf } from "../../../proto/model/maintenance/state.ts";
 import { activeDeploymentSteps } from "./lookups.ts";
+import { revisionsIn } from "./revisions.ts";
 import type { ReadTx } from "./tx.ts";
 import { isBoundFile } from "../../../proto/model/volume/bound-file.ts";
 import { RETAINED_SEED_BYTES_MAX } from "../../../proto/model/volume/directory.ts";
 
+/** With `services`, other services and earlier releases are left out. */
 export function* imageNeeds(
   view: ReadTx,
-  services: readonly NormalizedService[] = view.services.all(),
+  services?: readonly NormalizedService[],
 ): Generator<ImageNeed, void, undefined> {
-  for (const { id, pendingDelete, previousSpec, spec, workingSpec } of services) {
+  for (const { id, pendingDelete, previousSpec, spec, workingSpec } of services ?? view.services.all()) {
     if (pendingDelete) continue;
     yield* needsOf(view, { current: spec, earlier: previousSpec });
     yield* needsOf(view, { current: undefined, earlier: workingSpec });
@@ -31,6 +33,9 @@ export function* imageNeeds(
     yield* needsOf(view, { current: service, earlier: specBefore });
     yield* needsOf(view, { current: undefined, earlier: specInterrupted });
   }
+  const releases = services === undefined ? view.stackVersions.all() : [];
+  for (const { spec } of new Set(releases.flatMap((release) => [...revisionsIn(view, release).values()])))
+    yield* needsOf(view, { current: undefined, earlier: spec });
   for (const job of view.volumeJobs.all()) {
     const seed = seedOf(job);
     if (seed) yield { service: job.volume, stack: seed.files?.stack, container: seedImageOf(seed), forRollback: false };

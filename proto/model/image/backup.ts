@@ -7,6 +7,8 @@ import type { OwnedTag } from "../users/images.ts";
 export interface BackupImage {
   /** A backup without it is still complete. */
   readonly isOptional?: boolean;
+  /** It was built for a deploy. */
+  readonly isBuild?: boolean;
   /** "web:1@sha256:..." */
   readonly name: string;
   readonly digest: string;

@@ -5,6 +5,9 @@ type Texts = Readonly<Record<string, string>>;
 /** As in BuildKit, builds share cache mounts only if this argument has the same value. */
 export const CACHE_NAMESPACE_ARG = "BUILDKIT_CACHE_MOUNT_NS";
 
+/** An attribute of the image exporter: the image is built for a deploy, and removed once no release needs it. */
+export const FOR_DEPLOY = "tsswarm.for-deploy";
+
 /** The exporter of a build for a plan, and the key of its result: a ResolveImageResponse as JSON. */
 export const PREVIEW = "tsswarm.preview";
 /** Stands for the node of a previewed image, which is stored nowhere. */

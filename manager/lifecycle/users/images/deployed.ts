@@ -8,6 +8,7 @@ import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { specsOf } from "../../../../proto/model/service/working-spec.ts";
 import { ownsStack } from "../../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
+import { revisionsIn } from "../../../persistence/store/revisions.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 
 export function ownServices(view: ReadTx, user: NormalizedUser): readonly NormalizedService[] {
@@ -19,15 +20,19 @@ export function nameOf(image: string): string {
   return tagOfImage(image.split("@", 1).join("")) ?? image;
 }
 
-/** Whether one of the user's services runs this image or can roll back to it. */
+/** Whether one of the user's services runs this image, or one of their services or stacks can roll back to it. */
 export function isDeployed(view: ReadTx, user: NormalizedUser, wanted: ServiceImage): boolean {
   const digest = imageDigestOf(wanted);
   const isSame = (other: ServiceImage): boolean =>
     imageDigestOf(other) === digest && nameOf(other.image) === nameOf(wanted.image);
-  return ownServices(view, user).some((service) =>
-    [...specsOf(service), ...view.revisions.byService(service.id).map(({ spec }) => spec)].some(({ task }) =>
-      imagesOf(task.container).some(isSame),
-    ),
+  const services = ownServices(view, user);
+  const releases = view.stackVersions.all().filter(({ stack }) => ownsStack(user, stack));
+  const revisions = [
+    ...services.flatMap(({ id }) => view.revisions.byService(id)),
+    ...releases.flatMap((release) => [...revisionsIn(view, release).values()]),
+  ];
+  return [...services.flatMap((service) => specsOf(service)), ...revisions.map(({ spec }) => spec)].some(({ task }) =>
+    imagesOf(task.container).some(isSame),
   );
 }
 

@@ -11,6 +11,8 @@ export interface Provenance {
   readonly publishedIn: readonly string[];
   /** Whether a node built, loaded, imported or committed it. */
   readonly isLocal: boolean;
+  /** Whether it was built for a deploy. Nodes remove such an image by themselves, so only managers are believed. */
+  readonly isBuild: boolean;
 }
 
 interface NodeImages {
@@ -37,19 +39,20 @@ export class ImageInventories {
     return this.#provenance.size === 0;
   }
 
-  replace(nodeId: string, { images, tags }: ImageInventory): void {
+  replace(nodeId: string, { images, tags }: ImageInventory, { isManager }: { readonly isManager: boolean }): void {
     const digests = new Map(images.map(({ digest, filesStack }) => [digest, filesStack]));
     this.#ofNode.set(nodeId, {
       digests,
       tags: new Map(tags.map((each) => [each.tag, each])),
       isComplete: images.length < IMAGES_PER_NODE_MAX,
     });
-    for (const { digest, isLocal, publishedIn } of images) {
+    for (const { digest, isBuild = false, isLocal, publishedIn } of images) {
       const known = this.#provenance.get(digest);
       this.#provenance.delete(digest);
       this.#provenance.set(digest, {
         publishedIn: [...new Set([...publishedIn, ...(known?.publishedIn ?? [])])].slice(0, PUBLISHED_IN_MAX),
         isLocal: isLocal || known?.isLocal === true,
+        isBuild: (isBuild && isManager) || known?.isBuild === true,
       });
     }
     for (const oldest of this.#provenance.keys()) {

@@ -87,10 +87,19 @@ export class ImageLocations {
     return this.#options.inventories.provenance(digest)?.isLocal === true;
   }
 
+  /** Whether a manager has reported the image as built for a deploy. */
+  isBuild(digest: string): boolean {
+    return this.#options.inventories.provenance(digest)?.isBuild === true;
+  }
+
   /** Whose project files these are, if a running manager has them. Workers are not trusted to say. */
   filesStackOf(digest: string): string | undefined {
     const manager = this.readyNodesWith(digest, "whole").find(({ role }) => role === NodeRole.MANAGER);
     return manager && this.#options.inventories.filesStack(manager.id, digest);
+  }
+
+  tagOn(nodeId: string, tag: string): InventoryTag | undefined {
+    return this.#options.inventories.tag(nodeId, tag);
   }
 
   tagsOn(nodeId: string): readonly InventoryTag[] {

@@ -9,6 +9,7 @@ import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import type {
   FindImageRequest,
   FindImageResponse,
+  HeldImage,
   ImageSourcesService,
   TellImagesRequest,
 } from "../../../../proto/gen/blobs.ts";
@@ -22,6 +23,7 @@ import type { Caller } from "../../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../../proto/rpc/methods.ts";
 import { natAdvice } from "../../../../proto/model/network/tunnel-use.ts";
 import type { Store } from "../../../persistence/store/store.ts";
+import { buildStates } from "./builds.ts";
 import { IMAGES_PER_NODE_MAX, ImageDirectory } from "./directory.ts";
 import { ImageInventories, checkInventory } from "./inventories.ts";
 import { ImageLocations } from "./locations.ts";
@@ -39,7 +41,7 @@ interface ImageEndpoint {
   readonly problem: string;
 }
 
-export type SharingCall = "find" | "findTag" | "mayRead" | "needed" | "tell";
+export type SharingCall = "builds" | "find" | "findTag" | "mayRead" | "needed" | "tell";
 
 export class ImageSources {
   readonly handlers: Pick<Handlers<ImageSourcesService>, SharingCall>;
@@ -66,11 +68,16 @@ export class ImageSources {
         }),
       findTag: (request, { caller }) =>
         Promise.try(() => ({ found: this.locations.findTag(request, this.#node(caller)) })),
+      builds: ({ images }, { caller }) =>
+        Promise.try(() => {
+          const { id: nodeId } = this.#node(caller);
+          checkQuery(images);
+          return buildStates(store.view(), this.locations, { images, nodeId });
+        }),
       needed: ({ images }, { caller }) =>
         Promise.try(() => {
           const node = this.#node(caller);
-          if (images.length > IMAGES_PER_NODE_MAX)
-            throw invalid(`a node can query at most ${IMAGES_PER_NODE_MAX} images at a time`);
+          checkQuery(images);
           return { needs: neededAmong(store.view(), images).filter(({ digest }) => !this.#isSpareCopy(node, digest)) };
         }),
     };
@@ -112,7 +119,7 @@ export class ImageSources {
     return isIPv6(status.addr) ? `[${status.addr}]:${port}` : `${status.addr}:${port}`;
   }
 
-  #report({ id }: NormalizedNode, request: TellImagesRequest): Record<string, never> {
+  #report({ id, role }: NormalizedNode, request: TellImagesRequest): Record<string, never> {
     const { complete, fetching, gone, has, inventory, port, problem } = request;
     const lists = [fetching, gone, has];
     if (lists.some((list) => list.length > IMAGES_PER_NODE_MAX))
@@ -124,7 +131,7 @@ export class ImageSources {
     if (complete) this.#forgetRemoved();
     this.#endpoints.set(id, { port, problem: sanitizeLine(problem.slice(0, PROBLEM_LENGTH_MAX)) });
     this.#directory.report(id, { complete, fetching, gone, has });
-    if (inventory !== undefined) this.#inventories.replace(id, inventory);
+    if (inventory !== undefined) this.#inventories.replace(id, inventory, { isManager: role === NodeRole.MANAGER });
     else if (complete) this.#inventories.forget(id);
     for (const listener of this.#listeners) listener(id);
     return {};
@@ -203,6 +210,11 @@ export class ImageSources {
       this.#inventories.forget(nodeId);
     }
   }
+}
+
+function checkQuery(images: readonly HeldImage[]): void {
+  if (images.length > IMAGES_PER_NODE_MAX)
+    throw invalid(`a node can query at most ${IMAGES_PER_NODE_MAX} images at a time`);
 }
 
 function checkDigest(digest: string): void {

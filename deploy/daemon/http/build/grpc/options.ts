@@ -3,7 +3,7 @@
 import type { BuildOutput, CacheExport, ContextSource, RunOptions } from "../../../../../agent/index.ts";
 import { invalid } from "../../../../../proto/base/errors.ts";
 import type { PlanRequest, SolveRequest, TypedOption } from "../../../../../proto/gen/buildkit.ts";
-import { PREVIEW } from "../../../../../proto/model/image/build-job.ts";
+import { FOR_DEPLOY, PREVIEW } from "../../../../../proto/model/image/build-job.ts";
 import { checkUlimit, parseUlimit } from "../../../../../proto/model/task/ulimit.ts";
 import { type ParsedBuildRequest, imageOutput, readBytes, readHosts, splitCommaList } from "../request.ts";
 import { clientArchive, clientDirectory } from "../session/context.ts";
@@ -84,7 +84,7 @@ function readImageOutput(attributes: TypedOption["attributes"]): BuildOutput {
   const isOn = (key: string): boolean => /^(?:|1|t|true)$/i.test(attributes[key] ?? "false");
   const tags = splitCommaList(attributes["name"]);
   const output = imageOutput(tags);
-  if (!isOn("push")) return output;
+  if (!isOn("push")) return isOn(FOR_DEPLOY) ? { kind: "image", tags, isForDeploy: true } : output;
   if (isOn("push-by-digest")) throw invalid("push-by-digest is not supported: push a tag instead");
   if (tags.length === 0) throw invalid("tag is needed when pushing to registry");
   return { kind: "image", tags, pushes: true };
