@@ -196,7 +196,10 @@ export const PARTS: readonly Part[] = [
   }),
   suite("images", {
     variants: () => storageVariants(/./),
-    core: { "images/round-trip.test.ts": "digests survive real registries" },
+    core: {
+      "images/round-trip.test.ts": "digests survive real registries",
+      "images/releases.test.ts": "old builds go, and the kept releases survive a node",
+    },
   }),
   suite("build", {
     setup: "images",

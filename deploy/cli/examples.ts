@@ -201,6 +201,8 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Encrypt its traffic between nodes", "tsswarm network create --opt encrypted backend"],
     ["Create a network without external access", "tsswarm network create --internal --subnet 10.20.0.0/24 db"],
   ],
+  "system df": [["See which node is running out of space", "tsswarm system df --cluster"]],
+  "system prune": [["Free space on every node", "tsswarm system prune --cluster"]],
   "system backup": [
     ["Write an encrypted backup", "tsswarm system backup -o swarm.backup --passphrase-file passphrase.txt"],
   ],

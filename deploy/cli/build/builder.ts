@@ -36,7 +36,7 @@ export function addBuilder(command: Command, context: Context): void {
         `WARNING! This will remove all ${options.all === true ? "" : "dangling "}build cache.`,
       );
       if (options.force !== true && !(await confirmed(context, warning))) return;
-      const { sizeBytes } = await pruneCache(context, options);
+      const sizeBytes = await pruneCache(context, options);
       print(context, `Total reclaimed space: ${printDecimalBytes(sizeBytes, 4)}`);
     });
 }

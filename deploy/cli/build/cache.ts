@@ -2,10 +2,11 @@
 
 import { ago, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { BuildCacheRecord } from "../../docker/json/responses.ts";
-import { type Context, print } from "../context.ts";
+import type { Context } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import type { Columns, Row } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
+import { printPruned } from "../pruned.ts";
 
 export interface CachePruning {
   readonly all?: boolean;
@@ -44,14 +45,13 @@ export function cacheRow(record: BuildCacheRecord, nowMs: number): Row {
   };
 }
 
-/** Prints the IDs of the removed records. */
+/** Prints the IDs of the removed records, and returns the number of bytes reclaimed. */
 export async function pruneCache(
   context: Context,
   { all = false, filter, keepStorage }: CachePruning,
-): Promise<{ readonly ids: ReadonlySet<string>; readonly sizeBytes: number }> {
+): Promise<number> {
   const filters = filtersOf(filter);
   const pruned = await (await context.builds()).pruneCache({ all, filters, keepBytes: keepStorage });
-  const ids = pruned.CachesDeleted ?? [];
-  if (ids.length > 0) print(context, `Deleted build cache objects:\n${ids.join("\n")}\n\n`);
-  return { ids: new Set(ids), sizeBytes: pruned.SpaceReclaimed };
+  printPruned(context, { what: "cache", lines: pruned.CachesDeleted ?? [] });
+  return pruned.SpaceReclaimed;
 }

@@ -1,4 +1,4 @@
-// Removes stopped containers, for `container prune` and `system prune`.
+// `tsswarm container prune`.
 
 import type { Command } from "commander";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
@@ -6,6 +6,7 @@ import { asWarning } from "../../../proto/base/warning.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
 import { type PruneOptions, collectFilter, filtersOf } from "../options.ts";
+import { printPruned } from "../pruned.ts";
 
 export function addPrune(command: Command, context: Context): void {
   command
@@ -20,14 +21,8 @@ export function addPrune(command: Command, context: Context): void {
         ))
       )
         return;
-      print(context, `Total reclaimed space: ${printDecimalBytes(await pruneContainers(context, filter), 4)}`);
+      const pruned = await (await context.containers()).prune(filtersOf(filter));
+      printPruned(context, { what: "containers", lines: pruned.ContainersDeleted ?? [] });
+      print(context, `Total reclaimed space: ${printDecimalBytes(pruned.SpaceReclaimed, 4)}`);
     });
-}
-
-/** Prints the removed IDs and returns the number of bytes reclaimed. */
-export async function pruneContainers(context: Context, filter: readonly string[] | undefined): Promise<number> {
-  const pruned = await (await context.containers()).prune(filtersOf(filter));
-  const ids = pruned.ContainersDeleted ?? [];
-  if (ids.length > 0) print(context, `Deleted Containers:\n${ids.join("\n")}\n\n`);
-  return pruned.SpaceReclaimed;
 }

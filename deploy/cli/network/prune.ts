@@ -3,8 +3,9 @@
 import { asWarning } from "../../../proto/base/warning.ts";
 import { checkPruneFilters } from "../../../proto/model/prune-filters.ts";
 import { confirmed } from "../confirm.ts";
-import { type Context, print } from "../context.ts";
+import type { Context } from "../context.ts";
 import { type PruneOptions, filtersOf } from "../options.ts";
+import { printPruned } from "../pruned.ts";
 
 const WARNING = asWarning(
   "deletion-requested",
@@ -15,6 +16,5 @@ export async function pruneNetworks(context: Context, options: PruneOptions): Pr
   const filters = filtersOf(options.filter);
   checkPruneFilters(filters, context.now());
   if (options.force !== true && !(await confirmed(context, WARNING))) return;
-  const names = await (await context.networks()).prune(filters);
-  if (names.length > 0) print(context, `Deleted Networks:\n${names.join("\n")}\n\n`);
+  printPruned(context, { what: "networks", lines: await (await context.networks()).prune(filters) });
 }

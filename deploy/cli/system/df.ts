@@ -1,31 +1,38 @@
-// `tsswarm system df`: shows the disk usage of this node's images, containers, volumes and build cache.
+// `tsswarm system df`: shows the disk usage of images, containers, volumes and the build cache.
 
 import type { Command } from "commander";
+import { sum } from "../../../proto/base/arrays.ts";
 import { invalid } from "../../../proto/base/errors.ts";
 import { ago, printDecimalBytes } from "../../../proto/base/units.ts";
-import type { ContainerUsage, ImageUsage, VolumeUsage } from "../../../proto/gen/local.ts";
-import type { BuildCacheRecord } from "../../docker/json/responses.ts";
-import { CACHE_COLUMNS, cacheRecords, cacheRow } from "../build/cache.ts";
+import type { ContainerUsage, ImageUsage } from "../../../proto/gen/local.ts";
+import {
+  type DiskUsage,
+  type UsageTotal,
+  type UsageTotals,
+  clusterDiskUsage,
+  diskUsage,
+  totalsOf,
+} from "../../client/queries/disk-usage.ts";
+import { CACHE_COLUMNS, cacheRow } from "../build/cache.ts";
 import { type Context, printable } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { imageRows } from "../image/ls.ts";
 import { FORMAT_HELP } from "../options.ts";
-
-interface Usage {
-  readonly images: readonly ImageUsage[];
-  readonly containers: readonly ContainerUsage[];
-  readonly volumes: readonly VolumeUsage[];
-  readonly cache: readonly BuildCacheRecord[];
-  readonly imagesBytes: number;
-  readonly imagesReclaimableBytes: number;
-}
+import { printNodeRows } from "./node-rows.ts";
 
 const SUMMARY: Columns = [
   ["TYPE", "Type"],
   ["TOTAL", "TotalCount"],
   ["ACTIVE", "Active"],
   ["SIZE", "Size"],
+  ["RECLAIMABLE", "Reclaimable"],
+];
+const NODES: Columns = [
+  ["IMAGES", "Images"],
+  ["CONTAINERS", "Containers"],
+  ["VOLUMES", "Volumes"],
+  ["BUILD CACHE", "BuildCache"],
   ["RECLAIMABLE", "Reclaimable"],
 ];
 const IMAGES: Columns = [
@@ -57,89 +64,61 @@ const COMMAND_MAX = 20;
 
 export function addDf(command: Command, context: Context): void {
   command
-    .description("Show disk usage of this node")
+    .description("Show disk usage of this node, or of all")
+    .option("--cluster", "Show a row for each node")
     .option("--format <string>", FORMAT_HELP)
     .option("-v, --verbose", "Show detailed information on space usage")
-    .action(async (options: { format?: string; verbose?: boolean }) => {
+    .action(async (options: { cluster?: boolean; format?: string; verbose?: boolean }) => {
+      if (options.cluster === true) {
+        if (options.verbose === true) throw invalid("--verbose describes one node: use --node instead of --cluster");
+        return printNodeRows(
+          context,
+          { results: await clusterDiskUsage(context), columns: NODES, rowOf: nodeRow },
+          options,
+        );
+      }
       if (options.verbose === true && !["table", "json", undefined].includes(options.format))
         throw invalid("--verbose supports only --format 'table' or 'json'");
-      const usage = await gatherUsage(context);
+      const usage = await diskUsage(context);
       const text =
         options.verbose === true
           ? detailed(usage, context.now(), options.format === "json")
-          : formatList({ rows: summary(usage), columns: SUMMARY, id: "Type" }, options);
+          : formatList({ rows: summary(totalsOf(usage)), columns: SUMMARY, id: "Type" }, options);
       context.stdout.write(printable(context, text, options.format));
     });
 }
 
-async function gatherUsage(context: Context): Promise<Usage> {
-  const images: ImageUsage[] = [];
-  const containers: ContainerUsage[] = [];
-  const volumes: VolumeUsage[] = [];
-  let [imagesBytes, imagesReclaimableBytes] = [0, 0];
-  for await (const part of (await context.local()).diskUsage({}, { signal: context.signal })) {
-    images.push(...part.images);
-    containers.push(...part.containers);
-    volumes.push(...part.volumes);
-    imagesBytes += part.imagesBytes;
-    imagesReclaimableBytes += part.imagesReclaimableBytes;
-  }
-  const cache = await cacheRecords(context);
-  return { images, containers, volumes, cache, imagesBytes, imagesReclaimableBytes };
-}
-
-function summary({ cache, containers, images, imagesBytes, imagesReclaimableBytes, volumes }: Usage): readonly Row[] {
-  const ended = containers.filter(({ isRunning }) => !isRunning);
-  const unused = volumes.filter(({ isRetained, volume }) => volume?.containers === 0 && isRetained !== true);
-  const ownCache = cache.filter(({ Shared }) => !Shared).map(({ Size, InUse }) => ({ sizeBytes: Size, InUse }));
-  const usedImages = images.filter(({ image }) => (image?.containers ?? 0) > 0);
+function summary({ cache, containers, images, volumes }: UsageTotals): readonly Row[] {
   return [
-    rowOf("Images", {
-      total: images.length,
-      active: usedImages.length,
-      bytes: imagesBytes,
-      free: imagesReclaimableBytes,
-    }),
-    rowOf("Containers", {
-      total: containers.length,
-      active: containers.length - ended.length,
-      bytes: sum(containers),
-      free: sum(ended),
-    }),
-    rowOf("Local Volumes", {
-      total: volumes.length,
-      active: volumes.length - unused.length,
-      bytes: sum(volumes),
-      free: sum(unused),
-    }),
-    rowOf("Build Cache", {
-      total: cache.length,
-      active: cache.filter(({ InUse }) => InUse).length,
-      bytes: sum(ownCache),
-      free: sum(ownCache.filter(({ InUse }) => !InUse)),
-    }),
+    rowOf("Images", images),
+    rowOf("Containers", containers),
+    rowOf("Local Volumes", volumes),
+    rowOf("Build Cache", cache),
   ];
 }
 
-function rowOf(
-  type: string,
-  of: { readonly total: number; readonly active: number; readonly bytes: number; readonly free: number },
-): Row {
-  const part = of.bytes > 0 ? ` (${Math.floor((of.free * 100) / of.bytes)}%)` : "";
+function rowOf(type: string, { active, bytes, count, reclaimableBytes }: UsageTotal): Row {
+  const part = bytes > 0 ? ` (${Math.floor((reclaimableBytes * 100) / bytes)}%)` : "";
   return {
     Type: type,
-    TotalCount: String(of.total),
-    Active: String(of.active),
-    Size: printDecimalBytes(of.bytes, 4),
-    Reclaimable: `${printDecimalBytes(of.free, 4)}${part}`,
+    TotalCount: String(count),
+    Active: String(active),
+    Size: printDecimalBytes(bytes, 4),
+    Reclaimable: `${printDecimalBytes(reclaimableBytes, 4)}${part}`,
   };
 }
 
-function sum(all: readonly { readonly sizeBytes: number }[]): number {
-  return all.reduce((bytes, each) => bytes + each.sizeBytes, 0);
+function nodeRow(totals: UsageTotals): Row {
+  return {
+    Images: printDecimalBytes(totals.images.bytes, 4),
+    Containers: printDecimalBytes(totals.containers.bytes, 4),
+    Volumes: printDecimalBytes(totals.volumes.bytes, 4),
+    BuildCache: printDecimalBytes(totals.cache.bytes, 4),
+    Reclaimable: printDecimalBytes(sum(Object.values(totals).map(({ reclaimableBytes }) => reclaimableBytes)), 4),
+  };
 }
 
-function detailed(usage: Usage, now: number, isJson: boolean): string {
+function detailed(usage: DiskUsage, now: number, isJson: boolean): string {
   const images = usage.images.flatMap((each) => imageUsageRow(each, now));
   const containers = usage.containers.map((each) => containerRow(each, now));
   const volumes = usage.volumes.map(({ sizeBytes, volume }) => ({

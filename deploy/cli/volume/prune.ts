@@ -1,4 +1,4 @@
-// Removes unused volumes, for `volume prune` and `system prune`.
+// Removes unused volumes, for `volume prune`.
 
 import { PruneVolumesRequest } from "../../../proto/gen/local.ts";
 import { takeBoolean } from "../../../proto/model/filters.ts";
