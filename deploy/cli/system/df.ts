@@ -71,11 +71,9 @@ export function addDf(command: Command, context: Context): void {
     .action(async (options: { cluster?: boolean; format?: string; verbose?: boolean }) => {
       if (options.cluster === true) {
         if (options.verbose === true) throw invalid("--verbose describes one node: use --node instead of --cluster");
-        return printNodeRows(
-          context,
-          { results: await clusterDiskUsage(context), columns: NODES, rowOf: nodeRow },
-          options,
-        );
+        const results = await clusterDiskUsage(context);
+        printNodeRows(context, { results, columns: NODES, rowOf: nodeRow }, options);
+        return;
       }
       if (options.verbose === true && !["table", "json", undefined].includes(options.format))
         throw invalid("--verbose supports only --format 'table' or 'json'");
