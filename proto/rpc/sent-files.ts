@@ -23,6 +23,15 @@ export interface LastSent {
 /** The answer to a query with edits: the names that a service has changed too. */
 export type Conflicts = readonly string[];
 
+/** The answer to a query about a rollback. */
+export interface Restoration extends Pick<LastSent, "changedAtMs"> {
+  /** The names that it would change. */
+  readonly edited: readonly string[];
+  readonly conflicts: Conflicts;
+  /** The names whose earlier version the seed lacks. */
+  readonly missing: readonly string[];
+}
+
 /** Sent in place of edits to a node that lacks all or part of its list. It asks what the volume has, apart from these names. */
 export interface Survey {
   readonly skipped: readonly string[];

@@ -51,6 +51,13 @@ test("it is filled once, and takes an edit after a move", async () => {
   assert.equal(await contents(), "33:750 conf rows edited");
 });
 
+test("a rollback returns its files to an earlier release, and forward again", async () => {
+  await project.run("rollback");
+  assert.equal(await contents(), "33:750 conf rows one");
+  await project.run("rollback", "--to", "2");
+  assert.equal(await contents(), "33:750 conf rows edited");
+});
+
 test("up gives it a size and replicas", async () => {
   const volumes = { "dir.data": { driver_opts: { size: "128m", replicas: 2, "replica-interval": "10s" } } };
   project.write({ "compose.override.yml": JSON.stringify({ volumes }) });

@@ -6,14 +6,16 @@ import { type SwarmError, preconditionError } from "../../../proto/base/errors.t
 import { shortList } from "../../../proto/base/text.ts";
 import type { FilesChange } from "../../../proto/gen/specs.ts";
 import { FILES_ENTRY } from "../../../proto/model/image/project-files.ts";
-import { SEED_LABEL } from "../../../proto/model/volume/directory.ts";
+import { MIXED_CONTENT, SEED_LABEL } from "../../../proto/model/volume/directory.ts";
 import type { FileList } from "../../../proto/model/volume/file-list.ts";
+import type { SeedList } from "../../../proto/rpc/sent-files.ts";
 import type { Step } from "../merge.ts";
 import type { VolumeSeed } from "../request.ts";
 import { type Directory, commitChange } from "./journal.ts";
 import { listOfSeed, sentFiles } from "./lists.ts";
 import { type Source, planChange } from "./plan.ts";
 import { noteRefusal } from "./refusal.ts";
+import { restoredFiles } from "./restore.ts";
 import { atName, statAt } from "./tree.ts";
 
 const FILES_SHOWN_MAX = 3;
@@ -36,12 +38,21 @@ export async function applyChange(directory: Directory, sent: Sent, signal: Abor
   if (layer === undefined || (await statAt(Buffer.from(join(layer, FILES_ENTRY))))?.isDirectory() !== true)
     throw fail('its project files are missing: run "tsswarm up" again');
   if (blocker !== undefined) throw fail(`${blocker} uses it: try again when that has ended`);
-  const { compared = [], files, isPartial, replaced } = await listOfSeed(layer, signal);
-  const after = new Map(files);
   const known = await sentFiles(volume);
+  const { restoresExcept: except } = change;
+  const restored = except && known && (await restoredFiles({ before: known, except, layer }, signal));
+  if (restored !== undefined && restored.missing.length > 0)
+    throw fail(`the earlier version of ${printNames(restored.missing)} is not stored: run "tsswarm up"`);
+  const list: SeedList =
+    restored === undefined
+      ? await listOfSeed(layer, signal)
+      : { files: [...restored.after], isPartial: true, replaced: [] };
+  const { compared = [], files, isPartial, replaced } = list;
+  const after = new Map(files);
   const content = volume.record.labels[SEED_LABEL] ?? "";
   // Its node may have been down during the comparison. Without a list, it would keep the files that the user deleted.
-  if (known === undefined && !["", seed.files?.content, ...compared].includes(content)) {
+  const wasCompared = except === undefined && ["", seed.files?.content, ...compared].includes(content);
+  if (known === undefined && !wasCompared) {
     await noteRefusal(volume, change.atMs);
     throw fail('its node has no record of what was sent: run "tsswarm up" again');
   }
@@ -53,7 +64,8 @@ export async function applyChange(directory: Directory, sent: Sent, signal: Abor
   const steps = await availableSteps(plan.steps, source);
   if (isPartial && steps.length < plan.steps.length) throw fail('it has missed earlier ones: run "tsswarm up" again');
   const journal = { atMs: change.atMs, steps, replaced, content, files: [...before], wasUnlisted: known === undefined };
-  const outcome = { source: source.files, links: false, content: seed.files?.content ?? "", files: after };
+  const next = restored?.isMixed === true ? MIXED_CONTENT : (seed.files?.content ?? "");
+  const outcome = { source: source.files, links: false, content: next, files: after };
   await commitChange(directory, { ...outcome, journal }, signal);
 }
 

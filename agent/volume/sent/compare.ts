@@ -1,8 +1,9 @@
-// Tells `tsswarm up` what was last sent to a directory's volume, and which of its edits a service has changed too.
+// Tells `up` and `rollback` what was last sent to a directory's volume, and which edits a service has changed too.
 
 import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { isSwarmError, notFound } from "../../../proto/base/errors.ts";
+import type { MountedImage } from "../../../proto/gen/specs.ts";
 import type { StreamFrame } from "../../../proto/gen/streams.ts";
 import type { DirectoryQuery } from "../../../proto/gen/volumes.ts";
 import { DIRECTORY_LABEL, SEED_LABEL, changedAtOf } from "../../../proto/model/volume/directory.ts";
@@ -12,6 +13,7 @@ import {
   type Edits,
   type LastSent,
   type Present,
+  type Restoration,
   type Survey,
   areEdits,
   packJson,
@@ -25,6 +27,7 @@ import { type Directory, recover } from "./journal.ts";
 import { listOfSeed, sentFiles, storeList } from "./lists.ts";
 import { planEdits } from "./plan.ts";
 import { refusedAtOf } from "./refusal.ts";
+import { restoredFiles } from "./restore.ts";
 import { survey } from "./survey.ts";
 
 interface CompareDeps {
@@ -45,7 +48,8 @@ export async function* answerQuery(
   const { volume: name } = query;
   if (!(DIRECTORY_LABEL in volumes.get(name).labels)) throw notFound(`volume ${name} is not a project's directory`);
   await volumes.withDirectory(name, recover, signal);
-  const answer = await (query.edits.length > 0 ? compare : lastSent)(deps, query, signal);
+  const answerTo = query.restoresExcept !== undefined ? restoration : query.edits.length > 0 ? compare : lastSent;
+  const answer = await answerTo(deps, query, signal);
   const bytes = await packJson(answer);
   for (let at = 0; at < bytes.length; at += FRAME_BYTES)
     yield { frame: { $case: "stdout", value: bytes.subarray(at, at + FRAME_BYTES) } };
@@ -79,19 +83,40 @@ async function compare(
   return (await planEdits(change, signal)).conflicts;
 }
 
+async function restoration(deps: CompareDeps, query: DirectoryQuery, signal: AbortSignal): Promise<Restoration> {
+  const { volumes } = deps;
+  const { restoresExcept: except = { subpaths: [] }, seed } = query;
+  const volume = volumes.stored(volumes.get(query.volume));
+  const changedAtMs = changedAtOf(volume.record);
+  const before = await sentFiles(volume);
+  const layer = seed && before && (await layerOf(deps, seed, signal));
+  if (before === undefined || layer === undefined) return { changedAtMs, edited: [], conflicts: [], missing: ["/"] };
+  const { after, edited, missing } = await restoredFiles({ before, except, layer }, signal);
+  const { conflicts } = await planEdits({ data: volumes.dirOf(query.volume), before, after }, signal);
+  return { changedAtMs, edited, conflicts, missing };
+}
+
 /** Returns undefined if no node has the seed any more. */
-async function restoreList(
-  { clock, fetchSeed, volumes }: CompareDeps,
-  { seed, volume }: DirectoryQuery,
+async function layerOf(
+  { clock, fetchSeed }: CompareDeps,
+  seed: MountedImage,
   parent: AbortSignal,
-): Promise<FileList | undefined> {
-  if (seed === undefined) return undefined;
+): Promise<string | undefined> {
   const deadline = { clock, parent, ms: FETCH_MS_MAX, what: "fetching the project files" };
   const [layer] = await withDeadline(deadline, (signal) => fetchSeed(seed, signal)).catch((error: unknown) => {
     if (parent.aborted || !isSwarmError(error)) throw error;
     return [];
   });
-  if (layer === undefined) return undefined;
+  return layer;
+}
+
+async function restoreList(
+  deps: CompareDeps,
+  { seed, volume }: DirectoryQuery,
+  parent: AbortSignal,
+): Promise<FileList | undefined> {
+  const layer = seed && (await layerOf(deps, seed, parent));
+  if (seed === undefined || layer === undefined) return undefined;
   const files = new Map((await listOfSeed(layer, parent)).files);
   const save = async ({ catalog }: Directory): Promise<FileList | undefined> => {
     const { path, record } = catalog.find(volume);
@@ -99,5 +124,5 @@ async function restoreList(
     await catalog.save({ ...record, labels: { ...record.labels, ...(await storeList(path, files)) } });
     return files;
   };
-  return volumes.withDirectory(volume, save, parent);
+  return deps.volumes.withDirectory(volume, save, parent);
 }

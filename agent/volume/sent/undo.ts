@@ -3,7 +3,7 @@
 
 import { type SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { FilesChange } from "../../../proto/gen/specs.ts";
-import { CHANGE_LABEL, DIRECTORY_LABEL, changedAtOf } from "../../../proto/model/volume/directory.ts";
+import { CHANGE_LABEL, DIRECTORY_LABEL, MIXED_CONTENT, changedAtOf } from "../../../proto/model/volume/directory.ts";
 import { innermost } from "../../../proto/model/volume/file-list.ts";
 import { availableSteps, printNames } from "./change.ts";
 import { type Directory, commitChange, discardLastChange, lastChange, recover } from "./journal.ts";
@@ -41,7 +41,7 @@ export async function undoChange(directory: Directory, { atMs }: FilesChange, si
     ...after.entries().filter(([each]) => isUndone(each)),
   ]);
   const journal = { ...last, atMs: atMs + 1, steps: await availableSteps(planned, source) };
-  const content = conflicts.length === 0 ? last.content : "mixed";
+  const content = conflicts.length === 0 ? last.content : MIXED_CONTENT;
   const list = last.wasUnlisted === true && conflicts.length === 0 ? undefined : files;
   await commitChange(directory, { journal, source: last.saved, links: true, content, files: list }, signal);
   await discardLastChange(directory);

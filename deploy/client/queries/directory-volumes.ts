@@ -1,6 +1,7 @@
 // Asks about the volumes that `tsswarm up` has created for a project's directories and writable files.
 
 import { exhausted } from "../../../proto/base/errors.ts";
+import type { Mount } from "../../../proto/gen/specs.ts";
 import { DirectoryQuery, type ListDirectoryVolumesResponse } from "../../../proto/gen/volumes.ts";
 import {
   type Conflicts,
@@ -8,6 +9,7 @@ import {
   type Edits,
   type LastSent,
   type Present,
+  type Restoration,
   type Survey,
   areEntries,
   packJson,
@@ -38,6 +40,14 @@ export async function conflictsIn(client: OperationClient, copy: DirectoryCopy, 
 export async function presentIn(client: OperationClient, copy: DirectoryCopy, survey: Survey): Promise<Present> {
   const answer = await ask(client, copy, { edits: await packJson(survey) });
   return unpackJson<Present>(answer, (present) => present.every(([name]) => name[0] === "/"));
+}
+
+/** What the change that a rollback has given the mount would do. */
+export async function restorationOf(client: OperationClient, copy: DirectoryCopy, mount: Mount): Promise<Restoration> {
+  const answer = await ask(client, copy, { seed: mount.volumeSeed, restoresExcept: mount.filesChange?.restoresExcept });
+  return unpackJson<Restoration>(answer, ({ conflicts, edited, missing }) =>
+    [...conflicts, ...edited, ...missing].every((name) => name[0] === "/"),
+  );
 }
 
 async function ask(

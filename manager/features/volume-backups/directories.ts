@@ -14,6 +14,7 @@ import { beginVolumeRestore } from "../../mechanisms/volumes/backups/begin-resto
 import { currentCopies } from "../../mechanisms/volumes/backups/source.ts";
 import { isHome } from "../../mechanisms/volumes/copies.ts";
 import { nodesOf } from "../../mechanisms/volumes/obstacle.ts";
+import { nextChangeMs } from "../../mechanisms/volumes/sent-files.ts";
 import { checkSeed } from "../../mechanisms/validation/mounts.ts";
 import type { BackupDeps } from "./types.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
@@ -44,14 +45,9 @@ export function earlierChoices(
   const mounts = (live.length > 0 ? live : removedSpecs(view, stack))
     .flatMap(({ task }) => task.container.mounts)
     .filter(({ source }) => volumes.includes(source));
-  const times = [
-    ...mounts.map(({ filesChange }) => filesChange?.atMs ?? 0),
-    ...volumes.flatMap((name) => view.volumes.byName(name)).map(({ directory }) => directory?.changedAtMs ?? 0),
-  ];
   return {
     kept: Object.fromEntries(mounts.flatMap(({ keptPaths, source }) => (keptPaths ? [[source, keptPaths]] : []))),
-    // Undoing a change takes the millisecond after it.
-    nextChangeMs: times.reduce((latest, atMs) => Math.max(latest, atMs + 2), Math.floor(clock.now())),
+    nextChangeMs: nextChangeMs(view, { mounts, volumes, nowMs: clock.now() }),
   };
 }
 

@@ -9,6 +9,7 @@ import type { NodeNeeds } from "../../../proto/gen/volumes.ts";
 import type { Repositories, StoredBackup } from "../../../proto/model/volume/repository.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
+import type { ImageSources } from "../../mechanisms/dispatcher/images/sources.ts";
 import type { NewRestore } from "../../mechanisms/volumes/backups/begin-restore.ts";
 import type { Replacement } from "../../mechanisms/volumes/backups/restores.ts";
 import type { TestPlan } from "../../mechanisms/volumes/restore-tests/plan.ts";
@@ -21,6 +22,7 @@ export interface BackupDeps {
   /** Absent if this manager cannot use backup destinations. */
   readonly repositories?: Repositories | undefined;
   readonly termState: TermState;
+  readonly imageRights?: Pick<ImageSources, "send"> | undefined;
   /** Absent for callers with full access. */
   readonly backupAccess?: BackupAccess;
 }

@@ -1,5 +1,6 @@
 // Preconditions for returning a service to an earlier spec, shared by manual and automatic rollbacks.
 
+import { equalValues } from "../../../proto/base/equal.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
@@ -38,7 +39,7 @@ export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }:
   if (path !== undefined)
     throw new SwarmError(
       "FailedPrecondition",
-      `that version of service ${to.name} had other files in ${path}: check them out, and run "tsswarm up"`,
+      `that version of service ${to.name} had other files in ${path}: run "tsswarm rollback" for the whole stack`,
     );
   checkRollbackImage(deps, { from: service.spec, to: spec });
   return spec;
@@ -48,7 +49,7 @@ export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }:
  * The writable directories that had other files in that version. Only a deployment undoes the edits that it sent. What
  * `--replace` sent counts as data, which a rollback leaves alone.
  */
-export function otherFilesOf({ service, to }: Rollback): readonly string[] {
+function otherFilesOf({ service, to }: Rollback): readonly string[] {
   return service.spec.task.container.mounts.flatMap((mount) => {
     const { filesChange: now, volumeLabels } = mount;
     const earlier = to.task.container.mounts.find(
@@ -56,7 +57,9 @@ export function otherFilesOf({ service, to }: Rollback): readonly string[] {
     );
     const path = volumeLabels[DIRECTORY_LABEL];
     if (path === undefined || earlier === undefined || (now ?? earlier.filesChange) === undefined) return [];
-    const isSame = earlier.volumeSeed?.files?.content === mount.volumeSeed?.files?.content;
+    const isSame =
+      earlier.volumeSeed?.files?.content === mount.volumeSeed?.files?.content &&
+      equalValues(now?.restoresExcept?.subpaths ?? [], earlier.filesChange?.restoresExcept?.subpaths ?? []);
     return !isSame && (now?.replaces !== true || (earlier.filesChange?.atMs ?? 0) > now.atMs) ? path : [];
   });
 }

@@ -160,7 +160,11 @@ function checkVolume({ path, value: mount }: Field<Mount>): void {
   } catch (error) {
     throw fieldError(path, `mount ${target}: ${errorText(error)}`);
   }
-  for (const value of [...(mount.filesChange?.untouched ?? []), ...(mount.keptPaths?.subpaths ?? [])])
+  const { replaced, restoresExcept, untouched = [] } = mount.filesChange ?? {};
+  for (const value of [
+    ...untouched,
+    ...[mount.keptPaths, replaced, restoresExcept].flatMap((each) => each?.subpaths ?? []),
+  ])
     checkText({ path: `${path}.files_change`, value }, PATH_LENGTH_MAX);
   if (mount.filesChange !== undefined && mount.volumeSeed === undefined)
     throw fieldError(path, `mount ${target}: a change to its files needs a seed`);

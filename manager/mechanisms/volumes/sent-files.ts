@@ -39,6 +39,19 @@ export function addedChanges(specs: Readonly<Record<"before" | "spec", ServiceSp
   );
 }
 
+/** A time for FilesChange that is later than every change of these mounts and volumes. */
+export function nextChangeMs(
+  tx: ReadTx,
+  { mounts, nowMs, volumes }: Readonly<{ mounts: readonly Mount[]; volumes: readonly string[]; nowMs: number }>,
+): number {
+  const times = [
+    ...mounts.map(({ filesChange }) => filesChange?.atMs ?? 0),
+    ...volumes.flatMap((name) => tx.volumes.byName(name)).map(({ directory }) => directory?.changedAtMs ?? 0),
+  ];
+  // Undoing a change takes the millisecond after it.
+  return times.reduce((latest, atMs) => Math.max(latest, atMs + 2), Math.floor(nowMs));
+}
+
 export function isSameChange(a: Sent, b: Sent): boolean {
   return a.volume === b.volume && a.change.atMs === b.change.atMs;
 }

@@ -14,6 +14,9 @@ export const LIST_LABEL = "tsswarm.directory.list";
 /** `FilesChange.at_ms` of the last change that the volume got. An undone change counts as one millisecond later. */
 export const CHANGE_LABEL = "tsswarm.directory.change";
 
+/** The content of a volume that has the files of no single seed, so that the next `up` compares it. */
+export const MIXED_CONTENT = "mixed";
+
 /** A larger seed is removed once its volume has it, and later ones hold only the edits. */
 export const RETAINED_SEED_BYTES_MAX: number = 16 * 2 ** 20;
 

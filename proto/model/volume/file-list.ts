@@ -21,6 +21,9 @@ export type FileList = ReadonlyMap<string, Entry>;
 
 export const DIRECTORY = "directory";
 
+/** It differs between clones and changes with every commit, which is no reason to restart anything. */
+export const REPOSITORY = "/.git";
+
 /** The endings of a database and its journal in SQLite, DuckDB and Redis. Their versions must never be mixed. */
 const JOURNALS = [
   ["", "-wal"],

@@ -4,6 +4,7 @@ import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { retry } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import type { PreparedStack } from "../stack/prepare.ts";
+import { withComparedFiles } from "./files.ts";
 
 interface ExportRequest {
   readonly name: string;
@@ -27,5 +28,7 @@ export async function exportRelease(
     { isFirstCall: true },
   );
   reportWarnings(onProgress, warnings);
-  return { spec: { ...objects, name }, redeploy, source: source.length === 0 ? undefined : source, unchecked: [] };
+  const stack = { ...objects, name };
+  const spec = redeploy?.isRollback === true ? await withComparedFiles(client, stack, redeploy.release) : stack;
+  return { spec, redeploy, source: source.length === 0 ? undefined : source, unchecked: [] };
 }

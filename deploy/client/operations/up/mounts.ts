@@ -48,7 +48,10 @@ export async function withStoredBinds(
     const volume = mount.type === Mount_Type.VOLUME ? binds.volumes.get(mount.source) : undefined;
     if (volume === undefined) return mount;
     const { kept, seed } = binds.changes.get(mount.source) ?? {};
-    const change = seed && { atMs: binds.changeAtMs, untouched: seed.untouched, replaces: seed.replaced.length > 0 };
+    const subpaths = seed?.replaced.map((path) => path.slice(volume.path.length + 1)) ?? [];
+    const replaces = subpaths.length > 0;
+    const replaced = replaces && !volume.isFile ? { subpaths } : undefined;
+    const change = seed && { atMs: binds.changeAtMs, untouched: seed.untouched, replaces, replaced };
     const isSeen = change === undefined || seesChange(mount, change);
     const changed = { ...mount, filesChange: isSeen ? change : undefined, keptPaths: kept && { subpaths: kept } };
     if (volume.isFile)

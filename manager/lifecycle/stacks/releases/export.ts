@@ -1,5 +1,6 @@
 // Turns a release into a stack that can be deployed without its files, images to build or the values of secrets.
 
+import type { Clock } from "../../../../proto/base/clock.ts";
 import { notFound, preconditionError } from "../../../../proto/base/errors.ts";
 import type { WarningText } from "../../../../proto/base/warning.ts";
 import { type ExportReleaseRequest, ExportReleaseResponse } from "../../../../proto/gen/releases.ts";
@@ -22,7 +23,7 @@ import { restoredSpecs } from "./restore.ts";
 import { noSuchRelease } from "./stored-files.ts";
 
 export function* exportRelease(
-  deps: RollbackDeps & { readonly operations: Operations },
+  deps: RollbackDeps & { readonly clock: Clock; readonly operations: Operations },
   view: ReadTx,
   request: ExportReleaseRequest,
 ): Generator<ExportReleaseResponse> {
@@ -33,7 +34,7 @@ export function* exportRelease(
   const isRollback = rollbackTo !== undefined;
   const warnings: WarningText[] = [];
   const specs = isRollback
-    ? restoredSpecs(deps, view, { ...request, release, warnings })
+    ? restoredSpecs(deps, view, { ...request, release, warnings, nowMs: deps.clock.now() })
     : live.flatMap(({ serviceId }) => view.services.get(serviceId)?.spec ?? []);
   const redeploy = { release: release.number, isRollback, state: stateOf(live) };
   const filesOf = (noun: FileKindName, isRestored: boolean): readonly StackFile[] =>

@@ -75,7 +75,10 @@ async function planSeed(
   const pending = pendingMounts(directory, copies.changedAtMs);
   const isSent =
     pending.length > 0
-      ? pending.some(({ volumeSeed }) => volumeSeed?.files?.content === scanned.content)
+      ? pending.some(
+          ({ filesChange, volumeSeed }) =>
+            volumeSeed?.files?.content === scanned.content && !filesChange?.restoresExcept?.subpaths.length,
+        )
       : merged.length === 0;
   const isForAll = isUneven(directory, copies) || isRefused(directory, copies);
   if (isSent && replaced.length === 0 && !isForAll) return undefined;

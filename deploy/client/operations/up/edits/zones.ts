@@ -1,7 +1,7 @@
 // Divides a directory's volume into the parts that are sent, kept or replaced independently of each other. A file belongs
 // to the innermost one. Parts have names as in a FileList.
 
-import { companionsOf, innermost } from "../../../../../proto/model/volume/file-list.ts";
+import { REPOSITORY, companionsOf, innermost } from "../../../../../proto/model/volume/file-list.ts";
 import type { LocalSource } from "../../../../docker/compose/up/binds.ts";
 import { byteString } from "../../../pack.ts";
 import type { Choices } from "../choices.ts";
@@ -17,9 +17,6 @@ export interface Zone {
 }
 
 export type Zones = ReadonlyMap<string, Zone>;
-
-/** It differs between clones and changes with every commit, which is no reason to restart anything. */
-const REPOSITORY = "/.git";
 
 export function nameOf(subpath: string): string {
   return `/${byteString(subpath)}`;

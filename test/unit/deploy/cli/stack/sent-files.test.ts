@@ -50,7 +50,7 @@ test("old tasks stop before the files change, and wait for their own update", as
   await project.up();
   assert.deepEqual([project.filesIn(SITE), counts(project)], [{ ...FIRST, "2.sql": "", release: "2" }, [0, 1, 2]]);
   const { code, err } = await project.run(["service", "rollback", "shop_web"]);
-  assert.match(err, /had other files in \.\/site: check them out, and run "tsswarm up"/);
+  assert.match(err, /had other files in \.\/site: run "tsswarm rollback" for the whole stack/);
   assert.equal(code, 1);
 });
 

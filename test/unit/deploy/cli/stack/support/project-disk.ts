@@ -8,7 +8,7 @@ import { LocalVolumes } from "../../../../../../agent/volume/local.ts";
 import { answerQuery } from "../../../../../../agent/volume/sent/compare.ts";
 import { settleHandler } from "../../../../../../agent/volume/sent/settle-job.ts";
 import { systemClock as clock } from "../../../../../../proto/base/clock.ts";
-import { errorText } from "../../../../../../proto/base/errors.ts";
+import { errorText, notFound } from "../../../../../../proto/base/errors.ts";
 import { silentLogger as logger } from "../../../../../../proto/base/log.ts";
 import { systemRandom as random } from "../../../../../../proto/base/random.ts";
 import type { Mount, MountedImage } from "../../../../../../proto/gen/specs.ts";
@@ -26,6 +26,8 @@ const { signal } = new AbortController();
 export class ProjectDisk {
   /** Called when a task with a directory starts, once its volumes are ready. */
   onStart: (task: NormalizedTask) => void = () => undefined;
+  /** The digests of the seeds that no node has any more. */
+  readonly lost: Set<string> = new Set();
   readonly #dir: string;
   readonly #running = new Set<string>();
   readonly #started = new Set<string>();
@@ -51,7 +53,8 @@ export class ProjectDisk {
   }
 
   answer(query: DirectoryQuery): AsyncIterable<StreamFrame> {
-    const fetchSeed = (seed: MountedImage) => Promise.resolve(this.#layers(seed));
+    const fetchSeed = (seed: MountedImage) =>
+      this.lost.has(seed.digest) ? Promise.reject(notFound("no node has it")) : Promise.resolve(this.#layers(seed));
     return answerQuery({ volumes: this.#volumes, clock, fetchSeed }, query, signal);
   }
 
