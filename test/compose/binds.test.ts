@@ -55,7 +55,11 @@ services:
   await project.run("up");
   project.write({ "app.db": "two " });
   await project.run("up");
+  await project.run("rollback");
+  assert.equal(await content(), "one");
+  await project.run("rollback", "--to", "2");
   await project.exec("app", "echo -n orders >> /app.db");
+  await assert.rejects(project.run("rollback", "--to", "1"), /changed both since release 1 .* --keep \.\/app.db/);
   await project.run("service", "update", "--userns", "private", "file_app");
   await project.exec("app", "echo -n ! >> /app.db");
   await project.run("down");

@@ -1,5 +1,7 @@
 // Keeps a release that `tsswarm rollback` took back from returning with another change.
 
+import { MountedImage } from "../../../proto/gen/specs.ts";
+import { withMounts } from "../../../proto/model/image/mounted-images.ts";
 import { imageDigestOf } from "../../../proto/model/image/service-image.ts";
 import type { NormalizedServiceSpec as Spec } from "../../../proto/model/objects.ts";
 import { isGood, reverterOf } from "../../../proto/model/service/releases.ts";
@@ -40,5 +42,11 @@ export function revertedReleaseOf(
 /** A rollback stores the earlier content of a config as a new version, so versions say nothing about the content. */
 function plain(spec: Spec): Spec {
   const restarted = withoutKeptVolumes({ ...spec, task: { ...spec.task, forceUpdate: 0 } });
-  return mapReferences(restarted, (reference) => ({ ...reference, version: 0 }));
+  // The same files are sent with another time and another list, so only their hash counts.
+  const mounts = restarted.task.container.mounts.map(({ volumeSeed: seed, ...mount }) => ({
+    ...mount,
+    filesChange: undefined,
+    volumeSeed: seed && MountedImage.create({ digest: seed.files?.content ?? "" }),
+  }));
+  return mapReferences(withMounts(restarted, mounts), (reference) => ({ ...reference, version: 0 }));
 }

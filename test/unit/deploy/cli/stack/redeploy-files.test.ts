@@ -6,6 +6,7 @@ import { createDaemonClient } from "../../../../../deploy/client/client.ts";
 import { exportRelease } from "../../../../../deploy/client/operations/release/export.ts";
 import { deployStack, planStack } from "../../../../../deploy/client/operations/stack/deploy.ts";
 import { systemClock as clock } from "../../../../../proto/base/clock.ts";
+import { VERSION } from "../../../../../proto/model/levels.ts";
 import { Action } from "../../../../../proto/model/service/stack.ts";
 import { reportAnonymousVolumes } from "../../../../support/clusters/anonymous-volumes.ts";
 import { BoundProject } from "./support/bound-project.ts";
@@ -20,10 +21,12 @@ const FILES = { "site/a": "1", "site/db/a": "1", "conf/a": "1", "app.ini": "1", 
 
 async function assertUnchanged({ cluster }: BoundProject): Promise<void> {
   const { signal } = new AbortController();
+  const local = (): Promise<never> =>
+    Promise.resolve({ version: () => Promise.resolve({ version: VERSION }) } as never);
   const unused = (): Promise<never> => Promise.reject(new Error("only the managers are asked"));
   const calls = createDaemonClient({
     control: () => Promise.resolve(cluster.client),
-    local: unused,
+    local,
     http: unused,
     signal,
   });

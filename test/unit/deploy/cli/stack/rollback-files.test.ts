@@ -66,6 +66,16 @@ test("edits, additions and deletions go back across releases and forward again, 
   assert.deepEqual([project.filesIn(SITE), project.cluster.running()["shop_other"]], [third, other]);
 });
 
+test("up asks before it sends the files of a release that was rolled back", async (t) => {
+  const project = await twoReleases(t);
+  await rollback(project);
+  const { code, err, out } = await project.tryUp();
+  assert.match(err + out, /shop_web returns to release 2, which was rolled back/);
+  assert.deepEqual([code, project.filesIn(SITE)], [1, { a: "1", b: "1" }]);
+  await release(project, { "site/a": "fixed" });
+  assert.deepEqual(project.filesIn(SITE), { a: "fixed", b: "2" });
+});
+
 test("a file that a service has changed too stops it, and --keep takes the bind or the file", async (t) => {
   const project = await twoReleases(t);
   project.serviceWrites(SITE, { a: "theirs" });
