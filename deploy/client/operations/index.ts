@@ -8,6 +8,7 @@ export { type NodeUpdate, updateNode } from "./node/update.ts";
 export { type OperationCancellation, cancelOperation } from "./operation/cancel.ts";
 export type { OperationProgress } from "./operation/follow.ts";
 export { type OperationWait, waitForOperations } from "./operation/wait.ts";
+export { type StackPromoteRequest, planPromoteStack, promoteStack } from "./promotion/promote.ts";
 export { listReleases } from "../queries/releases.ts";
 export {
   type StackRollbackPlan,

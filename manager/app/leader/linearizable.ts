@@ -59,6 +59,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "listServices",
   "getService",
   "listRevisions",
+  "getStackImages",
   "getStackVersions",
   "listReleases",
   "exportRelease",

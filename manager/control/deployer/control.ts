@@ -7,6 +7,7 @@ import type { FileRequest } from "../../../proto/gen/files.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { unrestrictedCall } from "../../../proto/model/users/calls.ts";
+import { requireGrant } from "../../../proto/model/users/grants.ts";
 import { denied, ownsStack, requireStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
@@ -143,6 +144,11 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     getStackVersions: async (request, context) => control.getStackVersions(stack(request), context),
     async *exportRelease(request, context) {
       yield* control.exportRelease(stack(request), context);
+    },
+    getStackImages: async (request, context) => {
+      const grant = { kind: "images-from", value: request.stack } as const;
+      if (!ownsStack(user, request.stack)) requireGrant(user, `deploy the images of stack ${request.stack}`, grant);
+      return control.getStackImages(request, context);
     },
     postponeExpiry: async (request, context) => control.postponeExpiry(stack(request), context),
 

@@ -15,6 +15,7 @@ import { watchDeployment } from "./requests/watch.ts";
 import { asHandler, paged } from "../../mechanisms/calls/handlers.ts";
 import { exportRelease } from "./releases/export.ts";
 import { listReleases } from "./releases/history.ts";
+import { stackImages } from "./releases/stack-images.ts";
 import { ReleasePass } from "./releases/pass.ts";
 import { getStackVersions } from "./releases/stored-files.ts";
 import { postponeExpiry } from "../services/ownership/stack-expiry.ts";
@@ -48,6 +49,7 @@ export function handlers(deps: StackDeps): FeatureHandlers {
     getStackVersions: asHandler((request) => getStackVersions(store.view(), request)),
     listReleases: paged(deps.clock, (request) => listReleases(store.view(), request)),
     exportRelease: paged(deps.clock, (request) => exportRelease(deps, store.view(), request)),
+    getStackImages: asHandler((request) => stackImages(store.view(), request)),
     postponeExpiry: ({ stack }) => store.update((tx) => postponeExpiry(tx, stack)).then(() => ({})),
     listStackVolumes: paged(deps.clock, (request) => listStackVolumes(store.view(), request)),
   };

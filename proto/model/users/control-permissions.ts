@@ -106,6 +106,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   getStackVersions: ["deploy", "stack config --deployed", "stacks"],
   listReleases: "view",
   exportRelease: ["deploy", "rollback", "stacks"],
+  getStackImages: ["deploy", "up --from", "stacks"],
   postponeExpiry: ["deploy", "stack deploy", "stacks"],
   watchDeployment: "view",
   listTasks: "view",

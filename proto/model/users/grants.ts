@@ -18,6 +18,7 @@ export const GRANT_KINDS = [
   "metadata",
   "pids",
   "image",
+  "images-from",
   "build",
   "login",
   "http",

@@ -13,6 +13,8 @@ export const COMPOSE: WarningTable = {
     "project-files": "Sockets and devices hold no data, and permissions stay as they are locally.",
     "orphans-kept": "Keeping the services is the safe outcome.",
     "kept-without-source": "The user deploys without the source, so the service keeps what was last deployed.",
+    "not-promoted": "The service stays as it is. One that is built, or has no image, needs consent or is rejected.",
+    "promoted-images-kept": "Keeping the tested images is the safe outcome.",
     "migrate-route": "Routes are only proposed, and one that would drop a protection is left out.",
   },
   limit: {

@@ -5,9 +5,11 @@ import type { ReleaseNote } from "../../../../proto/gen/stacks.ts";
 import { MESSAGE_LENGTH_MAX } from "../../../../proto/model/service/releases.ts";
 import { runGit } from "../../git.ts";
 import type { OperationClient } from "../../operation.ts";
+import type { PromotionOptions } from "../promotion/apply.ts";
 import type { StackSource } from "../stack/load.ts";
 
-type Request = StackSource & { readonly action?: string | undefined; readonly message?: string | undefined };
+type Request = StackSource &
+  PromotionOptions & { readonly action?: string | undefined; readonly message?: string | undefined };
 
 /** Call it before the build, because the user may go on editing during that. */
 export async function releaseNoteOf(
@@ -17,8 +19,9 @@ export async function releaseNoteOf(
   const { action = request.up === true ? "up" : "stack deploy", files: [file] = [] } = request;
   // CI jobs pass whole commit messages, which must not fail a deploy.
   const message = (request.message ?? "").trim().split("\n", 1)[0]?.slice(0, MESSAGE_LENGTH_MAX).toWellFormed() ?? "";
-  const note = { action, message, commit: "", isDirty: false };
-  if (file === undefined) return note;
+  const { imagesFrom } = request;
+  const note = { action, message, commit: imagesFrom?.commit ?? "", isDirty: imagesFrom?.isDirty ?? false };
+  if (file === undefined || imagesFrom !== undefined) return note;
   const directory = request.localProject?.directory ?? dirname(resolve(file));
   const status = await runGit(["status", "--porcelain=v2", "--branch", "--no-ahead-behind", "--", "."], {
     directory,

@@ -2,7 +2,7 @@
 
 import { hasReason, invalid } from "../../../../proto/base/errors.ts";
 import { systemRandom } from "../../../../proto/base/random.ts";
-import type { WarningText } from "../../../../proto/base/warning.ts";
+import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import type { ProjectClaim } from "../../../../proto/gen/stack-projects.ts";
 import type { PlannedStep } from "../../../../proto/gen/stacks.ts";
 import { newId } from "../../../../proto/model/ids.ts";
@@ -18,6 +18,7 @@ import type { ImageKept } from "../service/images.ts";
 import { prepareUp } from "../up/prepare.ts";
 import { replacementText } from "../up/choices.ts";
 import type { FilesStored } from "../up/types.ts";
+import { ask } from "./ask.ts";
 import { deployedServices } from "./deployed.ts";
 import { type PrepareRequest, type PreparedStack, type StackOptions, prepareStack } from "./prepare.ts";
 import { sendStack } from "./send.ts";
@@ -50,12 +51,17 @@ export async function planStack(
   onProgress: OnProgress<ImageKept | FilesStored | ExpiryEvent>,
 ): Promise<{ readonly steps: readonly PlannedStep[]; readonly dataChanges?: string }> {
   const checked = await withCheckedProject(client, request, await checkedExpiry(client, request));
-  const { logins, redeploy, replacements = [], spec } = await prepare(client, { ...request, plan: true }, onProgress);
+  const prepared = await prepare(client, { ...request, plan: true }, onProgress);
+  const { doubts = [], logins, redeploy, replacements = [], spec } = prepared;
   const { ignore = [], prune = false, replaces } = request;
   const options = { ...checked, logins, ignore, prune, redeploy, replaces, dryRun: true };
   const response = await sendStack(client, spec, options, onProgress);
   reportExpiry(onProgress, request.name, response);
   reportWarnings(onProgress, replacements.map(replacementText));
+  reportWarnings(
+    onProgress,
+    doubts.map((text) => asWarning("deploy-asks-first", text)),
+  );
   const { dataChanges } = response;
   const steps = response.steps.map((step) => ({ ...step, differences: shownDifferences(step.differences, request) }));
   return { steps, ...(dataChanges !== undefined && { dataChanges }) };
@@ -72,6 +78,7 @@ export async function deployStack(
   const note = await releaseNoteOf(client, request);
   const prepared = await prepare(client, { ...request, plan: false }, onProgress);
   const { builtImages = [], logins, redeploy, replacements = [], source, spec, unchecked } = prepared;
+  if (prepared.doubts?.length) await ask(request, `Check this promotion:\n${prepared.doubts.join("\n")}`);
   const specs = spec.services.map((service) => normalizeServiceSpec(service.spec));
   const ifRolledBack = detach ? await rollbackWarningsOf(client, name, specs) : [];
   const requestId = newId(systemRandom);

@@ -11,6 +11,7 @@ import { missingVolumes } from "../../../../proto/rpc/missing-volumes.ts";
 import type { ServiceBuild } from "../../../docker/compose/stack/builds.ts";
 import { checkRequests } from "../../compatibility.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
+import type { PromotionOptions } from "../promotion/apply.ts";
 import { type ImageKept, type Pinned, UNPINNED } from "../service/images.ts";
 import { type ImageOptions, prepareSpecs } from "../service/prepare.ts";
 import type { Replacement } from "../up/types.ts";
@@ -22,7 +23,7 @@ import { externalVolumesOf, volumeListOf } from "./external-volumes.ts";
 import { type StackSource, loadStack, readProject } from "./load.ts";
 import { storedSourceOf } from "./stored-source.ts";
 
-export interface StackOptions extends StackSource, ImageOptions {
+export interface StackOptions extends StackSource, ImageOptions, PromotionOptions {
   /** Removes the services that the files no longer have. */
   readonly prune?: boolean | undefined;
   /** With `up`, the writable directories whose copy in the cluster is replaced with the local one. */
@@ -31,8 +32,6 @@ export interface StackOptions extends StackSource, ImageOptions {
   readonly keep?: readonly string[] | undefined;
   /** With `up`, the anonymous volumes lose their data and start again from the image. It needs `confirm`. */
   readonly renewAnonVolumes?: boolean | undefined;
-  /** With `up`, "always" follows tags that have moved in their registries. The default is each `pull_policy`. */
-  readonly pull?: "always" | "missing" | undefined;
   /** @internal Runs the builds and returns their images by name. Without it, nothing is built. */
   readonly build?: ((builds: readonly ServiceBuild[]) => Promise<ReadonlyMap<string, Pinned>>) | undefined;
 }
@@ -44,6 +43,8 @@ export interface PreparedStack extends Pick<DeployOptions, "logins" | "redeploy"
   readonly unchecked: readonly string[];
   readonly builtImages?: readonly string[];
   readonly replacements?: readonly Replacement[];
+  /** What a promotion asks about. */
+  readonly doubts?: readonly string[];
 }
 
 interface PinRequest extends ImageOptions {

@@ -9,6 +9,7 @@ import type { ConvertedStack } from "../../../docker/compose/stack/stack.ts";
 import { INACTIVE } from "../../../docker/compose/types.ts";
 import { withChosenBuilds } from "../../../docker/compose/up/builds.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
+import { type PromotedStack, withEarlierPromotions, withImagesFrom } from "../promotion/apply.ts";
 import { consentedBuilds } from "../stack/build-consent.ts";
 import { deployedServices } from "../stack/deployed.ts";
 import { loadStack, readProject } from "../stack/load.ts";
@@ -20,7 +21,7 @@ import { localPaths } from "./local-paths.ts";
 import { withPerNodeSeeds } from "./per-node-seeds.ts";
 
 /** The mounts in its spec are incomplete until `withStoredBinds`. */
-export interface LoadedProject extends ConvertedStack {
+export interface LoadedProject extends ConvertedStack, PromotedStack {
   readonly scope: StackScope;
   readonly source: Uint8Array;
   readonly binds: ScannedBinds | undefined;
@@ -48,8 +49,14 @@ export async function loadForUp(
   const converted = loadStack({ ...request, build }, onProgress, scope);
   const binds = scanned && (await withPerNodeSeeds(scanned, converted.spec, { ...scope, deployed }));
   reportWarnings(onProgress, scope.notes.lines());
-  obstacles.attempt(() => consentedBuilds(converted.builds, { ...request, plan: false }, onProgress));
-  return { ...converted, scope, binds, deployed, source: storedSourceOf(project, request) };
+  const own = { ...converted, deployed: deployed.map(({ spec }) => spec) };
+  const promoted = obstacles.attempt(() =>
+    request.imagesFrom === undefined
+      ? withEarlierPromotions(own, request, onProgress)
+      : withImagesFrom(own, request.imagesFrom, onProgress),
+  ) ?? { ...converted, pinned: new Set<string>(), doubts: [] };
+  obstacles.attempt(() => consentedBuilds(promoted.builds, { ...request, plan: false }, onProgress));
+  return { ...converted, ...promoted, scope, binds, deployed, source: storedSourceOf(project, request) };
 }
 
 function noteOrphans(scope: StackScope, deployed: readonly NormalizedService[]): void {

@@ -3,6 +3,7 @@
 import { asWarning } from "../../../../proto/base/warning.ts";
 import { PLANNED_DIGEST } from "../../../../proto/model/image/project-files.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
+import { stackImageOf } from "../../../../proto/model/service/promotion.ts";
 import { fullName } from "../../../docker/compose/stack/scope.ts";
 import { placeholderImage } from "../../../docker/compose/stack/container.ts";
 import { keepsImage } from "../../../docker/compose/up/builds.ts";
@@ -25,7 +26,7 @@ export async function prepareUp(
   onProgress: Progress,
 ): Promise<PreparedStack> {
   const project = await loadForUp(client, request, onProgress);
-  const { binds, builds, scope } = project;
+  const { binds, builds, doubts, scope } = project;
   try {
     await addMissingVolumes(client, project);
     const draft = await complete(client, { ...request, project, plan: true, resolveImage: "never" }, () => undefined);
@@ -48,7 +49,7 @@ export async function prepareUp(
   const built = request.plan || builds.length === 0 ? undefined : await request.build?.(builds);
   const prepared = await complete(client, { ...request, project: { ...project, built } }, onProgress);
   const replacements = replacementsIn(prepared.spec, binds);
-  return { ...prepared, replacements, source: project.source, builtImages: [...(built?.keys() ?? [])] };
+  return { ...prepared, doubts, replacements, source: project.source, builtImages: [...(built?.keys() ?? [])] };
 }
 
 /** Adds the stored files, the images' digests and their volumes. */
@@ -71,11 +72,15 @@ async function complete(
 
 /** A service without a digest keeps its current one. */
 function pinOf(
-  { builds, built, deployed, scope }: Project,
+  { builds, built, deployed, pinned, scope }: Project,
   { before, spec }: { readonly spec: NormalizedServiceSpec; readonly before: NormalizedServiceSpec | undefined },
   pull: PrepareRequest["pull"],
 ): Pinned | undefined {
   const { image } = spec.task.container;
+  if (pinned.has(spec.name)) {
+    const { digest, local, platforms } = stackImageOf(spec, scope.stack);
+    return { digest, local, platforms, isReused: local === undefined };
+  }
   const current = before?.task.container.image === image ? before.task.container : undefined;
   if (image === placeholderImage(scope.stack) || builds.some((build) => build.image === image))
     return built?.get(image) ?? (current === undefined ? { ...UNPINNED, digest: PLANNED_DIGEST } : UNPINNED);

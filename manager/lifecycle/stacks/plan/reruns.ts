@@ -49,7 +49,8 @@ export function withReruns(draft: Draft, changes: readonly ServiceChange[]): rea
  * rollback nor in a later change that deploys no files.
  */
 export function halts({ redeploy }: Draft, { before, spec }: Pick<ServiceChange, "before" | "spec">): boolean {
-  return isJob(spec) && redeploy !== undefined && (redeploy.isRollback || before?.jobStatus?.halted === true);
+  if (redeploy === undefined || redeploy.isPromotion === true) return false;
+  return isJob(spec) && (redeploy.isRollback || before?.jobStatus?.halted === true);
 }
 
 export function hasCompleted({ real }: Draft, job: NormalizedService): boolean {

@@ -58,7 +58,7 @@ export function addRelease(tx: WriteTx, draft: Draft, deploy: Deploy): void {
   const isSame = running?.outcome === Outcome.COMPLETE && Buffer.compare(running.source, files.source) === 0;
   if (isSame && draft.steps.every(({ step }) => step.action === Action.KEEP)) return;
   const base = releases.find(({ number }) => number === redeploy?.release);
-  const { commit = "", isDirty = false } = (options.note?.commit ? options : base)?.note ?? {};
+  const { commit = "", isDirty = false } = (options.note?.commit || redeploy?.isPromotion ? options : base)?.note ?? {};
   const restored = redeploy?.isRollback === true ? base : undefined;
   const action = restored === undefined ? (options.note?.action ?? "stack deploy") : `rollback to ${restored.number}`;
   const release = StackVersion.create({

@@ -31,7 +31,7 @@ import {
 } from "../../../../proto/model/users/images.ts";
 import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
 import type { Store } from "../../../persistence/store/store.ts";
-import { deployedDigest, isDeployed, nameOf } from "./deployed.ts";
+import { deployedDigest, isDeployed, isPromotable, nameOf } from "./deployed.ts";
 import { claimTag, namingStack } from "./names.ts";
 import { imageRightsOf } from "./rights.ts";
 import { PLANNED_DIGEST } from "../../../../proto/model/image/project-files.ts";
@@ -135,7 +135,8 @@ export class Admission {
     }
     // Validation rejects a missing image.
     if (image === "" || isGranted(user, { kind: "image", value: "*" })) return undefined;
-    if (isDeployed(this.#deps.store.view(), user, wanted)) return undefined;
+    const view = this.#deps.store.view();
+    if (isDeployed(view, user, wanted) || isPromotable(view, user, wanted)) return undefined;
     if (image.startsWith("sha256:")) {
       if (digest === undefined && isGranted(user, imageGrant(image))) return undefined;
       throw imageDenied(user, image);

@@ -6,8 +6,10 @@ import { imageDigestOf } from "../../../../proto/model/image/service-image.ts";
 import type { NormalizedService } from "../../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { specsOf } from "../../../../proto/model/service/working-spec.ts";
+import { isGranted } from "../../../../proto/model/users/grants.ts";
 import { ownsStack } from "../../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
+import { deployedServices } from "../../../persistence/store/lookups.ts";
 import { revisionsIn } from "../../../persistence/store/revisions.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 
@@ -22,9 +24,6 @@ export function nameOf(image: string): string {
 
 /** Whether one of the user's services runs this image, or one of their services or stacks can roll back to it. */
 export function isDeployed(view: ReadTx, user: NormalizedUser, wanted: ServiceImage): boolean {
-  const digest = imageDigestOf(wanted);
-  const isSame = (other: ServiceImage): boolean =>
-    imageDigestOf(other) === digest && nameOf(other.image) === nameOf(wanted.image);
   const services = ownServices(view, user);
   const releases = view.stackVersions.all().filter(({ stack }) => ownsStack(user, stack));
   const revisions = [
@@ -32,8 +31,21 @@ export function isDeployed(view: ReadTx, user: NormalizedUser, wanted: ServiceIm
     ...releases.flatMap((release) => [...revisionsIn(view, release).values()]),
   ];
   return [...services.flatMap((service) => specsOf(service)), ...revisions.map(({ spec }) => spec)].some(({ task }) =>
-    imagesOf(task.container).some(isSame),
+    imagesOf(task.container).some((each) => isSame([each, wanted])),
   );
+}
+
+/** Whether a stack that the grant images-from names runs this digest now. The files that it mounts do not count. */
+export function isPromotable(view: ReadTx, user: NormalizedUser, wanted: ServiceImage): boolean {
+  if (imageDigestOf(wanted) === undefined) return false;
+  return deployedServices(view).some(({ spec: { labels, task } }) => {
+    const value = labels[STACK_LABEL];
+    return value !== undefined && isGranted(user, { kind: "images-from", value }) && isSame([task.container, wanted]);
+  });
+}
+
+function isSame([a, b]: readonly [ServiceImage, ServiceImage]): boolean {
+  return imageDigestOf(a) === imageDigestOf(b) && nameOf(a.image) === nameOf(b.image);
 }
 
 /** The digest that the user's services last got from this image's repository. */

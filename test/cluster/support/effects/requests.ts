@@ -167,6 +167,7 @@ const CHANGES: Requests = {
   setRouteMaintenance: (t) => ({ ref: t.host, enabled: true }),
   cancelDeployment: stack,
   cancelOperation: () => ({ ref: "deploy-" }),
+  getStackImages: stack,
   postponeExpiry: stack,
   getStackVersions: stack,
   exportRelease: stack,

@@ -179,6 +179,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   deployStack: (async function* () {})(),
   removeStack: { stack: "shop", requestId: "" },
   cancelDeployment: { stack: "shop", requestId: "" },
+  getStackImages: { stack: "shop" },
   getStackVersions: { stack: "shop", number: 0 },
   listReleases: { stack: "shop" },
   exportRelease: { stack: "shop", withSecrets: false, keep: [] },

@@ -193,6 +193,7 @@ const AIMED: Readonly<Record<string, (names: Names) => object>> = {
   deployStack: ({ stack }) => stackMessages(StackSpec.create({ name: stack }), { dryRun: true }),
   removeStack: ofStack,
   cancelDeployment: ofStack,
+  getStackImages: ofStack,
   getStackVersions: ofStack,
   listReleases: ofStack,
   exportRelease: ofStack,
