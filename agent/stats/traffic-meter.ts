@@ -2,15 +2,19 @@
 
 import type { Clock } from "../../proto/base/clock.ts";
 import type { TrafficSample } from "../../proto/gen/routes.ts";
+import { RECENT_TRAFFIC_MS } from "../../proto/model/monitoring/traffic.ts";
 import { addLatencies } from "../../proto/model/routes/latency.ts";
 import type { RouterSample, ServiceTraffic, TrafficCounters } from "./types.ts";
 
 /** A router that has measured nothing for this long has stopped. */
 const STOPPED_MS = 60_000;
+const CHECKPOINT_MS = 5_000;
 
 export class TrafficMeter {
   readonly #clock: Clock;
   #sample: RouterSample | undefined;
+  /** Oldest first. */
+  #checkpoints: readonly TrafficCounters[] = [];
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -33,7 +37,11 @@ export class TrafficMeter {
       services.set(id, (measured.get(id) ?? []).reduce(plus, { ...known, open: 0 }));
     }
     const latest: TrafficCounters = { monotonicMs: this.#clock.monotonicMs(), services };
-    this.#sample = { latest, previous };
+    const ageMs = (counters: TrafficCounters | undefined): number =>
+      latest.monotonicMs - (counters?.monotonicMs ?? -Infinity);
+    const recent = this.#checkpoints.filter((counters) => ageMs(counters) <= RECENT_TRAFFIC_MS);
+    this.#checkpoints = ageMs(recent.at(-1)) < CHECKPOINT_MS ? recent : [...recent, latest];
+    this.#sample = { latest, previous, earlier: recent[0] };
   }
 
   /** Undefined unless this node is a router. */

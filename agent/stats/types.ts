@@ -82,6 +82,8 @@ export interface TrafficCounters {
 export interface RouterSample {
   readonly latest: TrafficCounters;
   readonly previous: TrafficCounters | undefined;
+  /** From about RECENT_TRAFFIC_MS before the latest, or the router's first. */
+  readonly earlier?: TrafficCounters | undefined;
 }
 
 export interface HostSample {

@@ -177,6 +177,13 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Undo the last update", "tsswarm service rollback web"],
     ["Return to a revision from 'service history'", "tsswarm service rollback --to 3 web"],
   ],
+  status: [
+    ["Check the project in this directory, or else the cluster", "tsswarm status"],
+    [
+      "In a script: exits with 2 if anything needs attention, and with 1 if it cannot tell",
+      "tsswarm status --all --format json",
+    ],
+  ],
   up: [
     ["Deploy the project in this directory", "tsswarm up"],
     ["Preview the changes", "tsswarm up --plan"],

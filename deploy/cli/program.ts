@@ -128,6 +128,11 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
     load: async () => (await import("./stack/up.ts")).addDown,
   },
   {
+    name: "status",
+    description: "Show what needs attention, and the state of stacks, volumes and nodes",
+    load: async () => (await import("./status/status.ts")).addStatus,
+  },
+  {
     name: "releases",
     description: "List a stack's releases",
     load: async () => (await import("./stack/releases.ts")).addReleases,

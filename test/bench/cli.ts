@@ -19,6 +19,7 @@ const RUNS = 61;
 const COMMANDS = [
   { what: "service ls", words: ["service", "ls"], prints: /web1/ },
   { what: "ps", words: ["ps"], prints: /web1/ },
+  { what: "status", words: ["status", "--all"], prints: /Everything is all right/ },
   { what: "node ls", words: ["node", "ls"], prints: /Leader/ },
   { what: "completion of subcommands", words: ["__complete", "service", ""], prints: /^scale/m },
   { what: "completion of flags", words: ["__complete", "service", "create", "--"], prints: /^--replicas/m },

@@ -17,6 +17,8 @@ import { Recorder, type RecorderOptions } from "./recorder.ts";
 
 /** The length of the window that counts as current usage. */
 const NOW_MS = { min: 1_000, max: 5_000 } as const;
+/** Recent stats wait only if the minute has just begun. */
+const RECENT_MS_MIN = 100;
 
 export class NodeStats {
   readonly #options: RecorderOptions;
@@ -52,14 +54,23 @@ export class NodeStats {
   }
 
   async #now(wanted: FiguresOpen, signal: AbortSignal): Promise<Figures> {
-    const { clock, endedRuns, sampler } = this.#options;
-    const ageMs = (sample: NodeSample): number => clock.monotonicMs() - sample.monotonicMs;
-    if (this.#last === undefined || ageMs(this.#last) >= NOW_MS.max) this.#last = await sampler.sample(signal);
-    const before = this.#last;
-    await clock.sleep(Math.max(0, NOW_MS.min - ageMs(before)), signal);
-    this.#last = await sampler.sample(signal);
-    const span = { before, after: this.#last };
+    const { endedRuns, sampler } = this.#options;
+    const recorded = wanted.recent === true ? this.#recorder.lastSample : undefined;
+    const before = await this.#baseline(recorded, signal);
+    const after = await sampler.sample(signal);
+    if (recorded === undefined) this.#last = after;
+    const span = { before, after, trafficSince: wanted.recent === true ? after.router?.earlier : undefined };
     const stats = statsBetween(span, endedRuns.within(span), wanted.services);
     return { ...stats, services: busiestServices(requestedServices(stats.services, wanted), SERVICES_MAX) };
+  }
+
+  /** Returns a sample once it is old enough to give rates. */
+  async #baseline(recorded: NodeSample | undefined, signal: AbortSignal): Promise<NodeSample> {
+    const { clock, sampler } = this.#options;
+    const ageMs = (sample: NodeSample): number => clock.monotonicMs() - sample.monotonicMs;
+    const last = this.#last !== undefined && ageMs(this.#last) < NOW_MS.max ? this.#last : undefined;
+    const before = recorded ?? last ?? (this.#last = await sampler.sample(signal));
+    await clock.sleep(Math.max(0, (recorded === undefined ? NOW_MS.min : RECENT_MS_MIN) - ageMs(before)), signal);
+    return before;
   }
 }

@@ -10,8 +10,14 @@ const US_A_SECOND = 1_000_000;
 /** The router measures every second. Counters that are older than this have stood still. */
 const FRESH_MS = 3_000;
 
+interface RateSpan extends Span {
+  /** Traffic is counted from these instead of `before`. */
+  readonly trafficSince?: TrafficCounters | undefined;
+}
+
 /** `tasksOf` names the services whose tasks are listed individually. */
-export function statsBetween({ before, after }: Span, ended: readonly Run[], tasksOf: readonly string[] = []): Figures {
+export function statsBetween(span: RateSpan, ended: readonly Run[], tasksOf: readonly string[] = []): Figures {
+  const { after, before } = span;
   const seconds = (after.monotonicMs - before.monotonicMs) / 1_000;
   // A counter that decreased was reset.
   const rate = (now: number, was = 0): number => (now < was ? now : now - was) / seconds;
@@ -52,12 +58,7 @@ export function statsBetween({ before, after }: Span, ended: readonly Run[], tas
       Usage.create({ name: port.serviceName, connections: rate(port.connections, counted.get(portKey(port))) }),
     )
     .filter(({ connections }) => connections > 0);
-  const all = [
-    ...containers.map(({ usage }) => usage),
-    ...ended.map(usedBy),
-    ...ports,
-    ...trafficBetween({ before, after }),
-  ];
+  const all = [...containers.map(({ usage }) => usage), ...ended.map(usedBy), ...ports, ...trafficBetween(span)];
   const { host } = after;
   return {
     atMs: before.atMs,
@@ -91,9 +92,9 @@ function portKey({ port, protocol }: PortSample): string {
  * Computes each routed service's request rates between two samples of the node. Omits idle services, which would take
  * the place of others in a stored minute.
  */
-function trafficBetween(span: Span): readonly Usage[] {
+function trafficBetween(span: RateSpan): readonly Usage[] {
   const now = countersAt(span.after);
-  let was = countersAt(span.before);
+  let was = span.trafficSince ?? countersAt(span.before);
   // A short span can fall between two measurements.
   if (now.monotonicMs === was.monotonicMs) was = span.after.router?.previous ?? was;
   const seconds = (now.monotonicMs - was.monotonicMs) / 1_000;

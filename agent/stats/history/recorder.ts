@@ -72,6 +72,11 @@ export class Recorder {
     }
   }
 
+  /** The sample that began the current minute. */
+  get lastSample(): NodeSample | undefined {
+    return this.#before;
+  }
+
   /** Like the file's `read`, but includes minutes that have not been written yet. */
   async *minutes(...[range, signal]: Parameters<MinuteFile["read"]>): AsyncGenerator<Figures, void, undefined> {
     const unwritten = this.#unwritten.filter(({ atMs }) => atMs >= range.sinceMs && atMs < range.untilMs);

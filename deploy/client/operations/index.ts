@@ -3,6 +3,8 @@
 export { addNode } from "./node/add/add.ts";
 export type { AddNodeProgress, AddNodeRequest, AddNodeStep, AddedNode } from "./node/add/request.ts";
 export { listOperations } from "../queries/operations.ts";
+export type { Problem } from "../queries/status/problem.ts";
+export { type ClusterStatus, clusterStatus } from "../queries/status/status.ts";
 export { type DrainProgress, type DrainRequest, drainNodes, planDrain } from "./node/drain.ts";
 export { type NodeUpdate, updateNode } from "./node/update.ts";
 export { type OperationCancellation, cancelOperation } from "./operation/cancel.ts";

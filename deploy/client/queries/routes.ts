@@ -27,7 +27,10 @@ export interface Routing {
 }
 
 /** No IDs mean all routes. */
-export async function fetchRouting(client: OperationClient, serviceIds: readonly string[]): Promise<Routing> {
+export async function fetchRouting(
+  client: Pick<OperationClient, "control" | "signal">,
+  serviceIds: readonly string[],
+): Promise<Routing> {
   const control = await client.control();
   const pages = await Array.fromAsync(control.listRoutes({ serviceIds }, { signal: client.signal }));
   return routingOf(pages);

@@ -31,6 +31,10 @@ export async function fetchStats(
 ): Promise<ClusterStats> {
   const control = await client.control();
   const messages = await Array.fromAsync(control.stats(StatsRequest.create(request), { signal: client.signal }));
+  return aggregateStats(messages, request);
+}
+
+export function aggregateStats(messages: readonly StatsMessage[], request: Partial<StatsRequest>): ClusterStats {
   const timeOf = ({ atMs }: Figures): number => (request.range === undefined ? 0 : atMs);
   const steps = messages.flatMap((message) =>
     [...Map.groupBy(message.figures, timeOf)].map(([atMs, parts]) => {

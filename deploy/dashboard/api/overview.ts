@@ -12,13 +12,20 @@ export interface Tiles {
   readonly omitted: number;
 }
 
+export interface Attention {
+  /** Worst first. */
+  readonly items: readonly AttentionItem[];
+  readonly omitted: number;
+  /** What could not be checked. */
+  readonly unknown: readonly string[];
+}
+
 export interface Overview {
   readonly services: { readonly total: number; readonly jobs: number; readonly troubled: number };
   /** Counts the tasks that should run. */
   readonly tasks: { readonly running: number; readonly waiting: number };
-  /** Worst first. */
-  readonly attention: readonly AttentionItem[];
-  readonly omittedAttention: number;
+  /** What the stored state shows. The page has this until the view "problems" arrives. */
+  readonly attention: Omit<Attention, "unknown">;
   readonly nodes: readonly NodeRow[];
   /** By node ID. The empty ID has the tasks without a node. */
   readonly tiles: Readonly<Record<string, Tiles>>;
@@ -30,5 +37,6 @@ export type Setup = Readonly<Record<"node" | "service" | "certificates" | "backu
 export interface OverviewViews {
   /** Null for a past time, and for users who cannot set up the cluster. */
   readonly setup: View<NoParams, Setup | null>;
+  readonly problems: View<NoParams, Attention>;
   readonly overview: View<NoParams, Overview>;
 }

@@ -1,6 +1,6 @@
 // The views of routes, their certificates and the routers.
 
-import type { AttentionItem, NoParams, Status, View } from "./common.ts";
+import type { NoParams, Status, View } from "./common.ts";
 
 export interface CertificateInfo {
   readonly status: Status;
@@ -49,5 +49,4 @@ export interface RouteViews {
   readonly siteUrls: View<NoParams, readonly (readonly [site: string, url: string])[]>;
   /** An empty `service` selects all routes. */
   readonly routes: View<{ readonly service: string }, RouteList>;
-  readonly routeProblems: View<NoParams, readonly AttentionItem[]>;
 }

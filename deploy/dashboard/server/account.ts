@@ -12,7 +12,7 @@ import { childOfAll, streamClient } from "./cluster/connection.ts";
 import { Feed } from "./cluster/feed.ts";
 import { Loader, type ViewSpec, noState } from "./cluster/load.ts";
 import { SharedView, type ViewDeps } from "./cluster/shared-view.ts";
-import type { Snapshot } from "./cluster/snapshot.ts";
+import type { Snapshot } from "../../client/queries/snapshot.ts";
 import type { StreamHandler } from "./handlers.ts";
 
 /** The watch outlasts the last page by this long, so that a reload does not read the whole cluster again. */

@@ -6,7 +6,7 @@ import type { Client } from "../../../proto/rpc/methods.ts";
 import type { DaemonClient } from "../../client/client.ts";
 import type { Stream, View } from "../api/common.ts";
 import type { Access } from "./access.ts";
-import type { Snapshot } from "./cluster/snapshot.ts";
+import type { Snapshot } from "../../client/queries/snapshot.ts";
 
 export interface ViewContext {
   /** It changes in place, so read what belongs together without an await in between. */

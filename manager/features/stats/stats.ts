@@ -41,6 +41,7 @@ export async function* stats(
   const wanted = {
     range,
     withServices,
+    ...(request.recent === true && { recent: true }),
     services: [...new Set(named.map(({ ref, service }) => service?.spec.name ?? ref))],
   };
   const { nodes: listed, oldestMs, warning } = await redisStatsNodes(deps, range, signal);

@@ -3,6 +3,9 @@
 import type { Traffic } from "../../gen/figures.ts";
 import { addLatencies, latencyQuantileMs } from "../routes/latency.ts";
 
+/** The period that the traffic in recent stats covers. */
+export const RECENT_TRAFFIC_MS = 30_000;
+
 export interface TrafficSummary {
   /** Per second. */
   readonly requests: number;

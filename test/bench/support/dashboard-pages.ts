@@ -14,7 +14,7 @@ import {
   type ViewState,
 } from "../../../deploy/dashboard/api/protocol.ts";
 
-const VIEWS = ["status", "overview", "nodeHealth", "clusterUsage"];
+const VIEWS = ["status", "overview", "problems", "nodeHealth", "clusterUsage"];
 
 async function openPage(context: unknown): Promise<void> {
   const call = new AbortController();

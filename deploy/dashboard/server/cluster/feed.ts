@@ -14,7 +14,7 @@ import { SharedConnection, childOfAll } from "./connection.ts";
 import type { Identity } from "./identity.ts";
 import { readPast } from "./past.ts";
 import { NO_RESPONSE, type Problem, problemOf } from "./problem.ts";
-import type { Snapshot } from "./snapshot.ts";
+import type { Snapshot } from "../../../client/queries/snapshot.ts";
 import { watchCluster } from "./watch.ts";
 
 /** An interruption is reported after this long, so that an election or a daemon restart does not show. */

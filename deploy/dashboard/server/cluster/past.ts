@@ -7,7 +7,8 @@ import { StoreChange } from "../../../../proto/gen/control.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";
 import type { DaemonClient } from "../../../client/client.ts";
 import { controlAt } from "../../../client/queries/history.ts";
-import { MutableSnapshot, type Snapshot } from "./snapshot.ts";
+import { MutableSnapshot, type Snapshot } from "../../../client/queries/snapshot.ts";
+import { pooled } from "./pool.ts";
 
 const READ_MS = 30_000;
 const CACHED_MAX = 4;
@@ -31,7 +32,7 @@ export function readPast(
     const local = await client.local();
     const { isCutOff } = await local.openPast({ atMs }, options);
     const control = controlAt(local, atMs);
-    const snapshot = new MutableSnapshot();
+    const snapshot = new MutableSnapshot(pooled);
     const add = (object: StoreChange["object"]): void => snapshot.apply({ ...StoreChange.create(), object });
     for await (const { nodes } of control.listNodes(all, options))
       for (const value of nodes) add({ $case: "node", value });

@@ -7,8 +7,8 @@ import type { DaemonClient } from "../../../client/client.ts";
 import type { ViewContext } from "../handlers.ts";
 import { scoped } from "./connection.ts";
 import { type Identity, identify } from "./identity.ts";
-import { decodeWatchMessage } from "./pool.ts";
-import { MutableSnapshot, type Snapshot, WATCHED_KINDS } from "./snapshot.ts";
+import { decodeWatchMessage, pooled } from "./pool.ts";
+import { MutableSnapshot, type Snapshot, WATCHED_KINDS } from "../../../client/queries/snapshot.ts";
 
 /** Longer than the client's own search for a manager, whose error is more specific. */
 const CONNECT_MS = 30_000;
@@ -72,7 +72,7 @@ interface FollowOptions extends Pick<WatchOptions, "onSnapshot"> {
 }
 
 async function follow({ control, kinds, onMessage, onSnapshot }: FollowOptions, signal: AbortSignal): Promise<never> {
-  const snapshot = new MutableSnapshot();
+  const snapshot = new MutableSnapshot(pooled);
   let isComplete = false;
   const request = { kinds, serviceId: "", includePresent: true, coalesceMs: COALESCE_MS };
   for await (const { changes } of control.watch(request, { signal, decode: decodeWatchMessage })) {

@@ -15,7 +15,7 @@ import { byText } from "../../api/order.ts";
 import { serveAction } from "../actions/serve.ts";
 import { autoscaleFields } from "../actions/service/resolve.ts";
 import { requireRoute, routeForm } from "../actions/service/route.ts";
-import type { Snapshot } from "../cluster/snapshot.ts";
+import type { Snapshot } from "../../../client/queries/snapshot.ts";
 import type { StreamHandlers, ViewHandlers } from "../handlers.ts";
 import { requireNode } from "./find.ts";
 

@@ -5,7 +5,7 @@ import { routesOf } from "../../../../proto/model/routes/routes.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import type { AlertRow, AlertViews } from "../../api/alerts.ts";
-import type { Snapshot } from "../cluster/snapshot.ts";
+import type { Snapshot } from "../../../client/queries/snapshot.ts";
 import type { ViewHandlers } from "../handlers.ts";
 import { type Named, pageOf } from "./timeline/links.ts";
 

@@ -3,7 +3,7 @@
 import { invalid, notFound } from "../../../../proto/base/errors.ts";
 import type { NormalizedNode, NormalizedService } from "../../../../proto/model/objects.ts";
 import { matchRef } from "../../../../proto/model/ref.ts";
-import type { Snapshot } from "../cluster/snapshot.ts";
+import type { Snapshot } from "../../../client/queries/snapshot.ts";
 import { nodeName } from "../../../../proto/model/node.ts";
 
 export function findService({ services }: Snapshot, ref = ""): NormalizedService | undefined {

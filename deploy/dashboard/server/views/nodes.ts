@@ -8,7 +8,7 @@ import { isTerminal } from "../../../../proto/model/task/state.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { labelTexts } from "../../../client/describe/labels.ts";
 import type { NodeDetails, NodeViews, Reservation } from "../../api/nodes.ts";
-import type { Snapshot } from "../cluster/snapshot.ts";
+import type { Snapshot } from "../../../client/queries/snapshot.ts";
 import type { ViewHandlers } from "../handlers.ts";
 import { nodeHealth } from "./nodes/health.ts";
 import { nodeRow, nodeRows } from "./nodes/node-row.ts";

@@ -5,7 +5,7 @@ import { nodeName } from "../../../../proto/model/node.ts";
 import { WHOLE_CLUSTER, subjectText } from "../../../client/describe/operation.ts";
 import { listOperations } from "../../../client/queries/operations.ts";
 import type { OperationViews, RunningOperation } from "../../api/operations.ts";
-import type { Snapshot } from "../cluster/snapshot.ts";
+import type { Snapshot } from "../../../client/queries/snapshot.ts";
 import type { ViewHandlers } from "../handlers.ts";
 import { pageOf } from "./timeline/links.ts";
 

@@ -5,17 +5,16 @@ import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { isJob } from "../../../../proto/model/service/mode.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
 import { TaskState, isServing, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
+import { problemsOf } from "../../../client/queries/status/problems.ts";
 import type { Status, Tone } from "../../api/common.ts";
 import type { Overview, OverviewViews, Tile, Tiles } from "../../api/overview.ts";
-import type { Snapshot } from "../cluster/snapshot.ts";
+import type { Snapshot } from "../../../client/queries/snapshot.ts";
 import type { ViewHandlers } from "../handlers.ts";
 import { nodeRows } from "./nodes/node-row.ts";
-import { attentionOf } from "./overview/attention.ts";
+import { PROBLEMS, attentionOf } from "./overview/attention.ts";
 import { SETUP } from "./overview/setup.ts";
 import { activeServices } from "./find.ts";
 import { taskStatus } from "./task-row.ts";
-
-const ATTENTION_MAX = 100;
 
 /** The nodes share the page's tiles equally, within the limits per node. */
 const PAGE_TILES = 2_000;
@@ -25,13 +24,14 @@ const RANKS: Readonly<Record<Tone, number>> = { error: 0, warning: 1, busy: 2, n
 export const OVERVIEW_VIEWS: ViewHandlers<OverviewViews> = {
   // A crash loop clears with time alone.
   overview: { throttleMs: 500, everyMs: 30_000, load: ({ nowMs, snapshot }) => overviewOf(snapshot, nowMs) },
+  problems: PROBLEMS,
   setup: SETUP,
 };
 
 export function overviewOf(snapshot: Snapshot, nowMs: number): Overview {
   const nodes = nodeRows(snapshot);
   const services = activeServices(snapshot);
-  const { items, troubledServices } = attentionOf(snapshot, nowMs);
+  const problems = problemsOf({ snapshot, nowMs });
   let waiting = 0;
   for (const task of snapshot.tasks.values())
     if (wantsToRun(task.desiredState) && !isTerminal(task.status.state) && !isServing(task)) waiting++;
@@ -39,11 +39,10 @@ export function overviewOf(snapshot: Snapshot, nowMs: number): Overview {
     services: {
       total: services.length,
       jobs: services.filter(({ spec }) => isJob(spec)).length,
-      troubled: troubledServices,
+      troubled: new Set(problems.flatMap((each) => each.services ?? [])).size,
     },
     tasks: { running: nodes.reduce((sum, { runningTasks }) => sum + runningTasks, 0), waiting },
-    attention: items.slice(0, ATTENTION_MAX),
-    omittedAttention: Math.max(0, items.length - ATTENTION_MAX),
+    attention: attentionOf(problems),
     nodes,
     tiles: Object.fromEntries(["", ...snapshot.nodes.keys()].map((id) => [id, tilesOf(snapshot, id)])),
   };

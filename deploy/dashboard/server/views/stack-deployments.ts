@@ -6,7 +6,6 @@ import type { Deployment, DeploymentStep } from "../../../../proto/gen/stacks.ts
 import { Action, DeploymentState, StepState, stepTitle, withMeta } from "../../../../proto/model/service/stack.ts";
 import type { Status } from "../../api/common.ts";
 import type { DeploymentSummary, StepRow } from "../../api/stacks.ts";
-import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ViewContext } from "../handlers.ts";
 
 const STATES: Readonly<Record<DeploymentState, Status>> = {
@@ -51,12 +50,6 @@ const ACTIONS: Readonly<Record<Action, string>> = {
   [Action.REMOVE]: "Remove",
   [Action.REMOVE_FIRST]: "Remove",
 };
-
-/** By stack. A deployment that is still being stored has changed nothing, and cannot be watched. */
-export function latestDeployments({ deployments }: Snapshot): ReadonlyMap<string, Deployment> {
-  const stored = [...deployments.values()].filter(({ state }) => state !== DeploymentState.STORING);
-  return new Map(stored.sort((a, b) => a.number - b.number).map((each) => [each.stack, each]));
-}
 
 export function deploymentSummary(deployment: Deployment): DeploymentSummary {
   const { author, failedTaskId, isRemoval, meta, number, reason, state } = withMeta(deployment);

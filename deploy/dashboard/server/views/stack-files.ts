@@ -14,7 +14,7 @@ import { parseAction } from "../actions/handlers.ts";
 import { shortened } from "../actions/plan.ts";
 import { privilegesOf, requestOf, versionNumber, withBase } from "../actions/stack/request.ts";
 import type { StreamHandlers, ViewContext, ViewHandlers } from "../handlers.ts";
-import { latestDeployments } from "./stack-deployments.ts";
+import { latestDeployments } from "../../../client/queries/snapshot.ts";
 import { stackServices } from "./stacks.ts";
 
 const DIFFERENCES_MAX = 50;

@@ -10,11 +10,11 @@ import type { Deployment } from "../../../../proto/gen/stacks.ts";
 import type { Status } from "../../api/common.ts";
 import type { ServiceRow } from "../../api/services.ts";
 import type { Stack, StackRow, StackViews } from "../../api/stacks.ts";
-import type { Snapshot } from "../cluster/snapshot.ts";
+import { type Snapshot, latestDeployments } from "../../../client/queries/snapshot.ts";
 import type { ViewHandlers } from "../handlers.ts";
 import { STATUS_EVERY_MS } from "./services.ts";
 import { type Cluster, serviceRows } from "./services/rows.ts";
-import { deploymentSteps, deploymentSummary, latestDeployments } from "./stack-deployments.ts";
+import { deploymentSteps, deploymentSummary } from "./stack-deployments.ts";
 import { byText } from "../../api/order.ts";
 
 export const STACK_VIEWS: ViewHandlers<StackViews> = {

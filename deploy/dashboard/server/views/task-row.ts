@@ -8,7 +8,7 @@ import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
 import { TaskState, isFailed, isTerminal, taskStateName, wantsToRun } from "../../../../proto/model/task/state.ts";
 import type { Status, TaskRow } from "../../api/common.ts";
-import type { Snapshot } from "../cluster/snapshot.ts";
+import type { Snapshot } from "../../../client/queries/snapshot.ts";
 
 export function taskStatus({ desiredState, status: { container, error, state } }: NormalizedTask): Status {
   const label = capitalize(taskStateName(state));

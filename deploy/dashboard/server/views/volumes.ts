@@ -6,7 +6,7 @@ import { isHostPath } from "../../../../proto/model/volume/host-path.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import type { BackupRow, VolumeList, VolumeStreams, VolumeViews } from "../../api/volumes.ts";
-import type { Snapshot } from "../cluster/snapshot.ts";
+import type { Snapshot } from "../../../client/queries/snapshot.ts";
 import type { StreamHandlers, ViewContext, ViewHandlers } from "../handlers.ts";
 import { volumeActivity } from "./volumes/activity.ts";
 import { backedUpRows, volumeRows } from "./volumes/rows.ts";

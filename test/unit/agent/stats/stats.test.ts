@@ -128,3 +128,11 @@ test("minutes that do not fit on a full disk are served from memory and written 
   await clock.advance(MINUTE_MS);
   assert.deepEqual([node.written.length, node.written[0]?.atMs, node.warnings.length], [120, at(11), 1]);
 });
+
+test("recent stats need no time to pass", async (t) => {
+  const clock = new ManualClock(START_MS);
+  const node = new MeasuredNode(t, { id: "n1", clock, redis: new MemorySink() });
+  await clock.advance(10_000);
+  const [first] = await Array.fromAsync(node.stats.serve({ recent: true, withServices: true, services: [] }, signal));
+  assert.equal(first?.frame?.$case === "figures" && first.frame.value.services[0]?.cpus, 1);
+});

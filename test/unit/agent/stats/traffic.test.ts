@@ -150,3 +150,19 @@ test("a service with only requests can be among the busiest", () => {
     ["web", OTHER_SERVICES],
   );
 });
+
+test("recent traffic covers the last 30 seconds, however young the node's last sample is", async () => {
+  const router = new Router();
+  await router.serve(60);
+  const requestsAfter = async (idleSeconds: number): Promise<number | undefined> => {
+    const before = router.sample();
+    for (let second = 0; second < idleSeconds; second++) {
+      await router.clock.advance(1_000);
+      router.meter.add([], NAMES);
+    }
+    const after = router.sample();
+    return statsBetween({ before, after, trafficSince: after.router?.earlier }, []).services[0]?.traffic?.requests;
+  };
+  assert.equal(await requestsAfter(16), 1_400 / 30);
+  assert.equal(await requestsAfter(15), undefined);
+});

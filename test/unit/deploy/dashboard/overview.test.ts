@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { roleText } from "../../../../deploy/dashboard/api/nodes.ts";
 import { diff } from "../../../../deploy/dashboard/api/patch.ts";
-import { MutableSnapshot } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
+import { MutableSnapshot } from "../../../../deploy/client/queries/snapshot.ts";
 import { nodeHealth } from "../../../../deploy/dashboard/server/views/nodes/health.ts";
 import { overviewOf } from "../../../../deploy/dashboard/server/views/overview.ts";
 import * as masks from "../../../../manager/control/view/tasks.ts";
@@ -69,7 +69,9 @@ function overview(objects: readonly Stored[], nowMs = NOW_MS): ReturnType<typeof
 }
 
 function attention(objects: readonly Stored[], nowMs = NOW_MS): readonly string[] {
-  return overview(objects, nowMs).attention.map(({ label, path, reason }) => `${label} /${path.join("/")} ${reason}`);
+  return overview(objects, nowMs).attention.items.map(
+    ({ label, path, reason }) => `${label} /${path.join("/")} ${reason}`,
+  );
 }
 
 test("lists problems worst first, each with its reason and the page that explains it", () => {
@@ -86,6 +88,7 @@ test("lists problems worst first, each with its reason and the page that explain
     service("held", { updateStatus: { ...paused, message: "update paused by hand" } }),
     service("back", { updateStatus: { state: UpdateStatus_State.ROLLBACK_COMPLETED, reason: "it crashed" } }),
     service("stuck", { updateStatus: { ...paused, canary: 1, reason: "its canary crashed" } }),
+    ...["canary", "held", "back"].map((name) => task(`${name}.1.1`)),
     ...[service("big"), task("big.1.1", pending), task("big.2.1", pending)],
     service("job", { spec: { name: "job", mode: { $case: "replicatedJob", value: {} } }, jobStatus: { iteration: 2 } }),
     task("job.1.1", { ...failed, jobIteration: 2 }),
@@ -102,7 +105,7 @@ test("lists problems worst first, each with its reason and the page that explain
     "Deploy failed /stacks/shop timed out",
     "Update failed /services/stuck its canary crashed",
     `Job failed /tasks/job.1.1 task job.1: ${EXIT}`,
-    'Disk nearly full /nodes/n1 run "tsswarm system df" there to see usage and "tsswarm system prune" to free space',
+    "Disk nearly full /nodes/n1 it is nearly out of disk space",
     "Cannot be scheduled /services/big 2 tasks: no suitable node",
     "Update rolled back /services/back it crashed",
     "Update paused /services/held update paused by hand",
@@ -116,6 +119,7 @@ test("a traffic canary needs attention only once it has paused, and has not fail
   const message = "update paused because its canary had too little traffic";
   const paused = { ...observing, state: UpdateStatus_State.PAUSED, message, reason: message };
   const objects = [service("busy", { updateStatus: observing }), service("idle", { updateStatus: paused })];
+  objects.push(task("idle.1.1"));
   assert.deepEqual(attention(objects), [`Canary waiting /services/idle ${message}`]);
 });
 
@@ -123,9 +127,13 @@ test("omits what was requested, replaced or repaired", () => {
   assert.deepEqual(
     attention([
       node("n1", { status: { state: DOWN, message: LEFT_MESSAGE, why: because("node-left") } }),
-      ...[service("web"), task("web.1.1", failed), task("web.1.2")],
+      ...[service("web"), task("web.1.1", failed), task("web.1.2", { nodeId: "n2" })],
       ...[service("gone", { pendingDelete: true }), task("gone.1.1", pending)],
-      ...[service("job", { jobStatus: { iteration: 2 } }), task("job.1.1", { ...failed, jobIteration: 1 })],
+      service("job", {
+        spec: { name: "job", mode: { $case: "replicatedJob", value: {} } },
+        jobStatus: { iteration: 2 },
+      }),
+      task("job.1.1", { ...failed, jobIteration: 1 }),
       deployment("shop", { number: 2, state: DeploymentState.COMPLETE }),
       deployment("shop", { number: 1, state: DeploymentState.FAILED, reason: "timed out" }),
       deployment("blog", { state: DeploymentState.ROLLED_BACK, reason: "stopped by alice", why: because("cancelled") }),

@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { decodeWatchMessage } from "../../../../deploy/dashboard/server/cluster/pool.ts";
-import { MutableSnapshot } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
+import { decodeWatchMessage, pooled } from "../../../../deploy/dashboard/server/cluster/pool.ts";
+import { MutableSnapshot } from "../../../../deploy/client/queries/snapshot.ts";
 import { task as masked } from "../../../../manager/control/view/tasks.ts";
 import { StoreChange_Action as Action, WatchMessage } from "../../../../proto/gen/control.ts";
 import { Task } from "../../../../proto/gen/objects.ts";
@@ -18,7 +18,7 @@ const gc = runInNewContext("gc") as () => void;
 const taskOf = (id: string): Task =>
   Task.create({ id, serviceId: "s1", nodeId: "n1", spec: { container: { env: ["PASSWORD=hunter2"] } } });
 
-function send(value: Task, snapshot = new MutableSnapshot(), action: Action = Action.CREATE): MutableSnapshot {
+function send(value: Task, snapshot = new MutableSnapshot(pooled), action: Action = Action.CREATE): MutableSnapshot {
   const bytes = WatchMessage.encode({ version: 1, changes: [{ action, object: { $case: "task", value } }] }).finish();
   for (const change of decodeWatchMessage(bytes).changes) snapshot.apply(change);
   return snapshot;
@@ -27,10 +27,10 @@ function send(value: Task, snapshot = new MutableSnapshot(), action: Action = Ac
 test("an object is shared and frozen, whether it was created, updated or read from history", () => {
   const value = taskOf("shared");
   const shared = send(value).tasks.get("shared");
-  const past = new MutableSnapshot();
+  const past = new MutableSnapshot(pooled);
   past.apply({ action: Action.CREATE, object: { $case: "task", value } });
   assert.deepEqual(shared, normalizeTask(value));
-  for (const other of [send(value), send(value, new MutableSnapshot(), Action.UPDATE), past])
+  for (const other of [send(value), send(value, new MutableSnapshot(pooled), Action.UPDATE), past])
     assert.equal(other.tasksOn("n1")[0], shared);
   assert.throws(() => (shared.spec.container.env as string[]).push("A=1"), TypeError);
 });
@@ -69,7 +69,7 @@ test("the decoder agrees with the generated one, also on unknown fields and on k
   );
   const known = WatchMessage.encode(WatchMessage.create({ version: 2 ** 40, changes: [...changes, {}] })).finish();
   const bytes = Uint8Array.from([...known, 0x7a, 1, 0]);
-  const snapshot = new MutableSnapshot();
+  const snapshot = new MutableSnapshot(pooled);
   for (const change of decodeWatchMessage(bytes).changes) {
     assert.deepEqual(decodeWatchMessage(bytes), WatchMessage.decode(bytes));
     snapshot.apply(change);

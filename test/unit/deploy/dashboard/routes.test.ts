@@ -3,10 +3,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Routing, routingOf } from "../../../../deploy/client/queries/routes.ts";
-import { MutableSnapshot } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
+import type { Problem } from "../../../../deploy/client/queries/status/problem.ts";
+import { problemsOf } from "../../../../deploy/client/queries/status/problems.ts";
+import { MutableSnapshot } from "../../../../deploy/client/queries/snapshot.ts";
 import type { ViewContext } from "../../../../deploy/dashboard/server/handlers.ts";
 import { fileRows } from "../../../../deploy/dashboard/server/views/resources/files.ts";
-import { ROUTE_VIEWS, routeProblems } from "../../../../deploy/dashboard/server/views/routes.ts";
+import { ROUTE_VIEWS } from "../../../../deploy/dashboard/server/views/routes.ts";
 import { currentRoutes } from "../../../../deploy/dashboard/server/views/routes/rows.ts";
 import { StoreChange } from "../../../../proto/gen/control.ts";
 import { Service } from "../../../../proto/gen/objects.ts";
@@ -14,6 +16,10 @@ import { ListRoutesResponse, RouteStatus, CertificateStatus_State as State } fro
 
 function routing(page: Parameters<typeof ListRoutesResponse.create>[0]): Routing {
   return routingOf([ListRoutesResponse.create(page)]);
+}
+
+function routeProblems(found: Routing): readonly Problem[] {
+  return problemsOf({ routing: found, snapshot: new MutableSnapshot(), nowMs: 0 });
 }
 
 function route(host: string, state: State, { message = "", path = "" } = {}): RouteStatus {
@@ -92,7 +98,7 @@ test("failing routers and certificates need attention, each once", () => {
     { hostname: "w2", error: "down", down: true },
   ];
   assert.deepEqual(
-    routeProblems(routing({ routes, routers })).map(({ label, reason, subject }) => `${label}: ${subject} ${reason}`),
+    routeProblems(routing({ routes, routers })).map(({ kind, reason, subject }) => `${kind}: ${subject} ${reason}`),
     [
       "Router failing: w1 port 80 is in use",
       "Certificate failed: b.test no DNS record",
@@ -100,7 +106,7 @@ test("failing routers and certificates need attention, each once", () => {
       "Certificate not renewed: a.test rate limit",
     ],
   );
-  assert.equal(routeProblems(routing({ routes }))[0]?.label, "No router");
+  assert.equal(routeProblems(routing({ routes }))[0]?.kind, "No router");
 });
 
 test("the routes of all pages are shown with the first page's routers", async () => {
@@ -119,11 +125,10 @@ test("the routes of all pages are shown with the first page's routers", async ()
   assert.deepEqual([routers?.length, ...routes.map(({ url }) => url)], [1, "http://a.test:81", "http://b.test:81"]);
 });
 
-test("a past time shows the stored routes, and an overview without routes makes no call", async () => {
+test("a past time shows the stored routes, and a cluster without routes makes no call", async () => {
   const unexpected = (): never => assert.fail("ListRoutes was called");
   const past = context(["a.test"], unexpected, true);
   const routes = [{ name: "a.test", url: "", service: "web", port: 80, options: [] }];
   assert.deepEqual(await ROUTE_VIEWS.routes.load(past, { service: "web" }), { routes, omitted: 0 });
-  assert.deepEqual(await ROUTE_VIEWS.routeProblems.load(past, {}), []);
-  assert.deepEqual(await ROUTE_VIEWS.routeProblems.load(context([], unexpected), {}), []);
+  assert.deepEqual(await ROUTE_VIEWS.siteUrls.load(context([], unexpected), {}), []);
 });

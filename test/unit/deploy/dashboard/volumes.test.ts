@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MutableSnapshot } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
+import { MutableSnapshot } from "../../../../deploy/client/queries/snapshot.ts";
 import type { ViewContext } from "../../../../deploy/dashboard/server/handlers.ts";
 import { VOLUME_VIEWS } from "../../../../deploy/dashboard/server/views/volumes.ts";
-import { attentionOf } from "../../../../deploy/dashboard/server/views/overview/attention.ts";
+import { overviewOf } from "../../../../deploy/dashboard/server/views/overview.ts";
 import { volumeActivity } from "../../../../deploy/dashboard/server/views/volumes/activity.ts";
 import { volumeRows } from "../../../../deploy/dashboard/server/views/volumes/rows.ts";
 import { volume } from "../../../../manager/control/view/objects.ts";
@@ -52,7 +52,7 @@ test("a replica is missing, current or outdated, and the overview lists an outda
     const copies = [{ ...homeCopy(), meta: { ...homeCopy().meta, updatedAtMs: NOW_MS } }, ...times.map(replicaCopy)];
     const snapshot = snapshotOf(...copies.map((copy) => ({ $case: "volume", value: volume(copy) }) as const));
     const rows = volumeActivity(snapshot, "data", NOW_MS).replicas.map(({ atMs, status }) => [status.label, atMs]);
-    return [...rows.flat(), attentionOf(snapshot, NOW_MS).items.length];
+    return [...rows.flat(), overviewOf(snapshot, NOW_MS).attention.items.length];
   };
   assert.deepEqual(shown(), ["Missing", 0, 0]);
   assert.deepEqual(shown(0), ["First transfer", 0, 0]);
@@ -69,7 +69,7 @@ test("a viewer sees that a backup failed or is overdue, but not the error's text
     }),
   );
   const backups = states.flatMap((_, id) => volumeActivity(snapshot, `v${id}`, NOW_MS).destinations);
-  const { items } = attentionOf(snapshot, NOW_MS);
+  const { items } = overviewOf(snapshot, NOW_MS).attention;
   assert.deepEqual(
     backups.map(({ status }) => status.label),
     ["Failed", "Overdue", "Running", "Backed up"],
@@ -98,7 +98,7 @@ test("the summary has volumes without a backup, and a failed test needs attentio
     ],
   );
   assert.deepEqual(
-    attentionOf(snapshot, NOW_MS).items.map(({ label }) => label),
+    overviewOf(snapshot, NOW_MS).attention.items.map(({ label }) => label),
     ["Restore test failed"],
   );
 });
@@ -138,7 +138,11 @@ test("a volume shows its protection, and the overview lists a lost one", () => {
     const protection = VolumeProtection.create({ standbyHostname: "w2", maxLossMs: 50_000, ...fields });
     const snapshot = snapshotOf({ $case: "volume", value: volume({ ...homeCopy(), disk: undefined, protection }) });
     const { failover } = volumeRows(snapshot, [ClusterVolume.create({ name: "data" })], NOW_MS)[0] ?? {};
-    return [failover?.status.label, failover?.detail, ...attentionOf(snapshot, NOW_MS).items.map(({ label }) => label)];
+    return [
+      failover?.status.label,
+      failover?.detail,
+      ...overviewOf(snapshot, NOW_MS).attention.items.map(({ label }) => label),
+    ];
   };
   assert.deepEqual(shown({}), ["Protected", "It fails over to w2 by itself, losing at most 50s of writes"]);
   assert.deepEqual(shown({ problem: "it has no lease: secret", lost: true }), [

@@ -8,7 +8,7 @@ import { taskName } from "../../../../../proto/model/task/name.ts";
 import { isTerminal } from "../../../../../proto/model/task/state.ts";
 import type { LogsTarget } from "../../../../client/queries/log-search.ts";
 import type { LogStreams, LogViews } from "../../../api/logs.ts";
-import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Snapshot } from "../../../../client/queries/snapshot.ts";
 import type { ViewContext } from "../../handlers.ts";
 import { taskRow } from "../task-row.ts";
 

@@ -9,7 +9,7 @@ import { labelTexts } from "../../../../client/describe/labels.ts";
 import { availabilityName, roleName } from "../../../../docker/json/objects.ts";
 import type { Status } from "../../../api/common.ts";
 import type { NodeRow } from "../../../api/nodes.ts";
-import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Snapshot } from "../../../../client/queries/snapshot.ts";
 import { byText } from "../../../api/order.ts";
 
 function nodeStatus(node: NormalizedNode): Status {

@@ -5,7 +5,7 @@ import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import type { NoParams } from "../../../api/common.ts";
 import type { Setup } from "../../../api/overview.ts";
 import { currentUser } from "../../cluster/identity.ts";
-import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Snapshot } from "../../../../client/queries/snapshot.ts";
 import type { ViewHandler } from "../../handlers.ts";
 
 export const SETUP: ViewHandler<NoParams, Setup | null> = {

@@ -11,7 +11,7 @@ import { labelTexts } from "../../../../client/describe/labels.ts";
 import type { ConfigContent } from "../../../api/files.ts";
 import type { FileRow, FileUse, FileVersionRow } from "../../../api/resources.ts";
 import { textOf } from "../../actions/file/content.ts";
-import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Snapshot } from "../../../../client/queries/snapshot.ts";
 import type { ViewContext } from "../../handlers.ts";
 import { byName } from "../../../api/order.ts";
 import { activeServices } from "../find.ts";

@@ -10,7 +10,7 @@ import { activeServices } from "../find.ts";
 import type { NormalizedNetwork, NormalizedService } from "../../../../../proto/model/objects.ts";
 import { labelTexts } from "../../../../client/describe/labels.ts";
 import type { NetworkDetail, NetworkRow, NetworkUsage, PortRow } from "../../../api/resources.ts";
-import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Snapshot } from "../../../../client/queries/snapshot.ts";
 import type { ViewContext } from "../../handlers.ts";
 import { taskRow } from "../task-row.ts";
 import { byName } from "../../../api/order.ts";

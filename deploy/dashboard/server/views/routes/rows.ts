@@ -57,7 +57,7 @@ export function storedRoutes(services: readonly NormalizedService[]): RouteList 
   );
 }
 
-export function certificateInfo({ expiresAtMs, message, source, state }: CertificateStatus): CertificateInfo {
+function certificateInfo({ expiresAtMs, message, source, state }: CertificateStatus): CertificateInfo {
   const status: Status | undefined =
     state === State.VALID && message !== "" ? { tone: "warning", label: "Not renewed" } : STATES[state];
   return {

@@ -4,7 +4,7 @@ import type { NormalizedService, NormalizedTask } from "../../../../../proto/mod
 import { TaskState, isFailed, isTerminal } from "../../../../../proto/model/task/state.ts";
 import type { Status } from "../../../api/common.ts";
 import type { JobRun, RunTask } from "../../../api/services.ts";
-import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Snapshot } from "../../../../client/queries/snapshot.ts";
 import { taskRow } from "../task-row.ts";
 import { firstByRank, slotsOf } from "./slots.ts";
 

@@ -6,7 +6,7 @@ import { type Section, isLines } from "../../../../client/describe/pretty.ts";
 import { withNetworkNames } from "../../../../client/queries/network-names.ts";
 import { serviceSections } from "../../../../client/describe/service/pretty.ts";
 import type { ServiceSettings, Setting } from "../../../api/services.ts";
-import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Snapshot } from "../../../../client/queries/snapshot.ts";
 
 /** The title for each top-level section, in display order. A section that is not listed belongs to "Service". */
 const GROUPS: ReadonlyMap<string, string> = new Map([

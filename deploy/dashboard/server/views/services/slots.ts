@@ -8,7 +8,7 @@ import { isOutdated } from "../../../../../proto/model/task/outdated.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../../proto/model/task/state.ts";
 import { HIDDEN } from "../../../../../proto/model/users/hidden.ts";
 import { groupBySlot } from "../../../../../proto/model/task/slots.ts";
-import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Snapshot } from "../../../../client/queries/snapshot.ts";
 
 export interface Slot {
   readonly key: string;

@@ -5,7 +5,7 @@ import { meetsConstraint, parseConstraint } from "../../../../../proto/model/ser
 import { isFailed } from "../../../../../proto/model/task/state.ts";
 import { matches } from "../../../api/search.ts";
 import type { Explanation, ServiceTasks } from "../../../api/services.ts";
-import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Snapshot } from "../../../../client/queries/snapshot.ts";
 import { taskRow } from "../task-row.ts";
 import { type Slot, firstByRank, isWaiting, outdatedTest, slotsOf } from "./slots.ts";
 import type { ViewContext } from "../../handlers.ts";

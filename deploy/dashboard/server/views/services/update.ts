@@ -14,7 +14,7 @@ import {
 import { TaskState, isServing, isTerminal, wantsToRun } from "../../../../../proto/model/task/state.ts";
 import type { Status } from "../../../api/common.ts";
 import type { ServiceUpdate } from "../../../api/services.ts";
-import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Snapshot } from "../../../../client/queries/snapshot.ts";
 import { taskRow } from "../task-row.ts";
 import { type Slot, firstByRank, outdatedTest, slotsOf } from "./slots.ts";
 

@@ -9,7 +9,7 @@ import { TaskState, isTerminal, taskStateName } from "../../../../../proto/model
 import { endText, portText } from "../../../../client/describe/service/summary.ts";
 import type { Status } from "../../../api/common.ts";
 import type { TaskDetails, TaskViews } from "../../../api/task.ts";
-import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Snapshot } from "../../../../client/queries/snapshot.ts";
 import type { ViewContext } from "../../handlers.ts";
 import { taskRow } from "../task-row.ts";
 import { commandText, healthSettings } from "./describe.ts";

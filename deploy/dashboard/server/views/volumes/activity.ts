@@ -10,7 +10,7 @@ import { type ReplicaHealth, replicaHealth } from "../../../../../proto/model/vo
 import type { Status } from "../../../api/common.ts";
 import { byText } from "../../../api/order.ts";
 import type { DestinationRow, OperationRow, ReplicaRow, Transfer, VolumeActivity } from "../../../api/volumes.ts";
-import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Snapshot } from "../../../../client/queries/snapshot.ts";
 import { activeServices } from "../find.ts";
 
 const FINISHED_MAX = 5;

@@ -20,7 +20,7 @@ import {
 import type { Status } from "../../../api/common.ts";
 import { byText } from "../../../api/order.ts";
 import type { CopyRow, VolumeRow } from "../../../api/volumes.ts";
-import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Snapshot } from "../../../../client/queries/snapshot.ts";
 
 const BACKUP_ONLY: Status = { tone: "neutral", label: "Backup only" };
 const SUMMARIES: Readonly<Record<SummaryStatus, Status>> = {

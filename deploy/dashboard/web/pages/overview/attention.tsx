@@ -2,7 +2,8 @@
 
 import "./overview.css";
 import type { VNode } from "preact";
-import type { AttentionItem, Tone } from "../../../api/common.ts";
+import { shortList } from "../../../../../proto/base/text.ts";
+import type { AttentionItem } from "../../../api/common.ts";
 import type { Overview } from "../../../api/overview.ts";
 import { useView } from "../../connection/calls.ts";
 import { Link, pathOf, useQuery } from "../../router.tsx";
@@ -12,17 +13,14 @@ import { Badge, Notice } from "../../ui/status.tsx";
 import type { Health } from "../nodes/node-state.tsx";
 
 const FIRST_ITEMS = 6;
-const ORDER: readonly Tone[] = ["error", "warning", "busy"];
 
 export function Attention({ health, overview }: { readonly overview: Overview; readonly health: Health }): VNode {
   const [expanded, setExpanded] = useQuery("attention");
-  const ofRoutes = useView("routeProblems", {}).value ?? [];
-  const items = [...(typeof health === "object" ? health.attention : []), ...overview.attention, ...ofRoutes].sort(
-    (a, b) => ORDER.indexOf(a.tone) - ORDER.indexOf(b.tone),
-  );
-  if (items.length === 0) return <AllClear health={health} />;
+  const { value: checked } = useView("problems", {});
+  const { items, omitted } = checked ?? overview.attention;
+  if (items.length === 0) return <AllClear health={health} unknown={checked?.unknown} />;
   const shown = expanded === "" ? items.slice(0, FIRST_ITEMS) : items;
-  const total = items.length + overview.omittedAttention;
+  const total = items.length + omitted;
   return (
     <Card title="Needs attention" actions={<span class="overview-count">{total}</span>} isFlush>
       <AttentionList items={shown} />
@@ -38,10 +36,20 @@ export function Attention({ health, overview }: { readonly overview: Overview; r
   );
 }
 
-function AllClear({ health }: { readonly health: Health }): VNode {
-  if (health === undefined) return <Notice tone="neutral">Checking the managers…</Notice>;
+function AllClear({
+  health,
+  unknown,
+}: {
+  readonly health: Health;
+  readonly unknown: readonly string[] | undefined;
+}): VNode {
   if (health === "unknown")
     return <Notice tone="warning">The last known state has no problems, but the managers could not be checked.</Notice>;
+  if (unknown === undefined) return <Notice tone="neutral">Checking the managers…</Notice>;
+  if (unknown.length > 0)
+    return (
+      <Notice tone="warning">No problem was found, but these did not answer: {shortList(unknown, FIRST_ITEMS)}.</Notice>
+    );
   return (
     <div class="card overview-clear tone-ok" role="status">
       <Icon name="ok" />

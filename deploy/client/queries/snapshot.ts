@@ -1,11 +1,11 @@
-// The cluster's objects as one user may see them, by ID. The objects are frozen, and shared with other users.
+// The cluster's objects as one user may see them, by ID.
 
-import type { BackupState, VolumeRestore } from "../../../../proto/gen/backups.ts";
-import { type StoreChange, StoreChange_Action } from "../../../../proto/gen/control.ts";
-import type { RestoreTest } from "../../../../proto/gen/restore-tests.ts";
-import type { Deployment, StackExpiry } from "../../../../proto/gen/stacks.ts";
-import type { VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
-import type { VolumeCopy } from "../../../../proto/gen/volumes.ts";
+import type { BackupState, VolumeRestore } from "../../../proto/gen/backups.ts";
+import { type StoreChange, StoreChange_Action } from "../../../proto/gen/control.ts";
+import type { RestoreTest } from "../../../proto/gen/restore-tests.ts";
+import type { Deployment, StackExpiry } from "../../../proto/gen/stacks.ts";
+import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
+import type { VolumeCopy } from "../../../proto/gen/volumes.ts";
 import {
   type NormalizedFile,
   type NormalizedNetwork,
@@ -17,10 +17,9 @@ import {
   normalizeNode,
   normalizeService,
   normalizeTask,
-} from "../../../../proto/model/objects.ts";
-import { withMeta } from "../../../../proto/model/service/stack.ts";
-import type { NormalizedVolumeMove } from "../../../../proto/model/volume/objects.ts";
-import { pooled } from "./pool.ts";
+} from "../../../proto/model/objects.ts";
+import { DeploymentState, withMeta } from "../../../proto/model/service/stack.ts";
+import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 
 export const WATCHED_KINDS: readonly string[] = [
   "node",
@@ -87,6 +86,9 @@ class TaskIndex {
 
 const NO_TASKS: readonly NormalizedTask[] = [];
 
+/** Returns `normalized`, or an equal object that is already in memory. */
+type Share = <T extends object>(object: NonNullable<StoreChange["object"]>, normalized: T) => T;
+
 export class MutableSnapshot implements Snapshot {
   readonly nodes: Map<string, NormalizedNode> = new Map();
   readonly services: Map<string, NormalizedService> = new Map();
@@ -104,6 +106,11 @@ export class MutableSnapshot implements Snapshot {
   readonly restoreTests: Map<string, RestoreTest> = new Map();
   readonly #byService = new TaskIndex();
   readonly #byNode = new TaskIndex();
+  readonly #share: Share;
+
+  constructor(share: Share = (_, normalized) => normalized) {
+    this.#share = share;
+  }
 
   tasksOf(serviceId: string): readonly NormalizedTask[] {
     return this.#byService.get(serviceId);
@@ -116,7 +123,7 @@ export class MutableSnapshot implements Snapshot {
   apply({ action, object }: StoreChange): void {
     const put = <T extends { readonly id: string }>(table: Map<string, T>, value: T): void => {
       if (action === StoreChange_Action.REMOVE) table.delete(value.id);
-      else if (object !== undefined) table.set(value.id, pooled(object, value));
+      else if (object !== undefined) table.set(value.id, this.#share(object, value));
     };
     if (object?.$case === "node") put(this.nodes, normalizeNode(object.value));
     else if (object?.$case === "service") put(this.services, normalizeService(object.value));
@@ -131,7 +138,7 @@ export class MutableSnapshot implements Snapshot {
     else if (object?.$case === "volumeRestore") put(this.volumeRestores, object.value);
     else if (object?.$case === "backupState") put(this.backupStates, object.value);
     else if (object?.$case === "restoreTest") put(this.restoreTests, object.value);
-    else if (object?.$case === "task") this.#applyTask(action, pooled(object, normalizeTask(object.value)));
+    else if (object?.$case === "task") this.#applyTask(action, this.#share(object, normalizeTask(object.value)));
   }
 
   #applyTask(action: StoreChange_Action, task: NormalizedTask): void {
@@ -147,4 +154,10 @@ export class MutableSnapshot implements Snapshot {
     this.#byService.set(task.serviceId, task);
     this.#byNode.set(task.nodeId, task);
   }
+}
+
+/** By stack. A deployment that is still being stored has changed nothing, and cannot be watched. */
+export function latestDeployments({ deployments }: Snapshot): ReadonlyMap<string, Deployment> {
+  const stored = [...deployments.values()].filter(({ state }) => state !== DeploymentState.STORING);
+  return new Map(stored.sort((a, b) => a.number - b.number).map((each) => [each.stack, each]));
 }
