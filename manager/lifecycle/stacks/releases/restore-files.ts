@@ -1,7 +1,6 @@
 // Gives the writable binds of a rollback their earlier files. A directory gets its earlier seed as a new change, which
 // the client then compares with the volume (deploy/client/operations/release/files.ts).
 
-import { posix } from "node:path";
 import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import { isWithin } from "../../../../proto/base/path.ts";
 import { shellWord } from "../../../../proto/base/shell.ts";
@@ -169,14 +168,10 @@ function keptIn(path: string, { keep }: Restore): readonly string[] {
 
 /** Returns nothing if `kept` is outside the bind's path. */
 function subpathIn({ kept, path }: Readonly<Record<"kept" | "path", string>>): readonly string[] {
-  const parts = (each: string): readonly string[] =>
-    posix
-      .normalize(each)
-      .split("/")
-      .filter((part, at) => part !== "." && (part !== "" || at === 0));
+  const parts = (each: string): readonly string[] => each.split("/").filter((part) => part !== "." && part !== "");
   const [outer, inner] = [parts(path), parts(kept)];
   const rest = inner.slice(outer.length);
-  const isInside = kept !== "" && outer.every((part, at) => part === inner[at]) && !["", ".."].includes(rest[0] ?? ".");
+  const isInside = /^[^/]/.test(kept) && outer.every((part, at) => part === inner[at]) && !rest.includes("..");
   return isInside ? [rest.join("/")] : [];
 }
 

@@ -85,7 +85,8 @@ test("a file that a service has changed too stops it, and --keep takes the bind 
       /\.\/site has files that changed both since release 1 .*\(a\): add --keep \.\/site/,
       ...flags,
     );
-  await refused(project, /cannot keep "sit": .*\(\.\/site\)/, "--keep=sit");
+  for (const path of ["sit", "/site", "site/../a"])
+    await refused(project, /cannot keep ".*": .*\(\.\/site\)/, `--keep=${path}`);
   await refused(project, /already runs/, "--keep=site/");
   await rollback(project, "--keep=./site/a");
   assert.deepEqual(project.filesIn(SITE), { a: "theirs", b: "1" });
