@@ -184,6 +184,11 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
       "tsswarm status --all --format json",
     ],
   ],
+  "env set": [
+    ["Change a setting of this directory's stack", "tsswarm env set SMTP_HOST=mail.example.com"],
+    ["Keep a password out of the shell's history", "tsswarm env set -p production DB_PASSWORD < password.txt"],
+  ],
+  "env import": [["Move production's settings into the cluster", "tsswarm env import -p production production.env"]],
   up: [
     ["Deploy the project in this directory", "tsswarm up"],
     ["Preview the changes", "tsswarm up --plan"],

@@ -138,6 +138,11 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
     load: async () => (await import("./stack/releases.ts")).addReleases,
   },
   {
+    name: "env",
+    description: "Manage the stored variables of a stack",
+    load: async () => (await import("./stack/env.ts")).addEnv,
+  },
+  {
     name: "rollback",
     description: "Return a stack to an earlier release",
     load: async () => (await import("./stack/rollback.ts")).addRollback,

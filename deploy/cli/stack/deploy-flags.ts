@@ -27,6 +27,7 @@ export function addDeploy(noun: Command, context: Context): void {
 
 export function addDeployOptions(command: Command): Command {
   return addReleaseOptions(command)
+    .option("--env-from <stack>", "Start a new stack with a copy of the stored variables of this one")
     .option(
       "--expires <duration>",
       'Remove the stack with its volumes and images this long after its last deploy (s|m|h|d, or "never")',

@@ -18,7 +18,7 @@ import type { DeployFlags } from "./deploy.ts";
 import { type StackFlag, addStackFlag, selectStack } from "./here.ts";
 import { showDeployment } from "./progress.ts";
 
-type Flags = DeployFlags & StackFlag & Pick<StackRollbackRequest, "keep" | "to" | "withSecrets">;
+type Flags = DeployFlags & StackFlag & Pick<StackRollbackRequest, "keep" | "to" | "withSecrets" | "withVariables">;
 
 export function addRollback(command: Command, context: Context): void {
   addReleaseOptions(addStackFlag(command))
@@ -26,6 +26,7 @@ export function addRollback(command: Command, context: Context): void {
     .option("--keep <list>", "Keep the current files of a writable bind", collect)
     .option("--to <uint>", "Release to restore (default: the last earlier one that succeeded)", releaseNumberOf)
     .option("--with-secrets", "Also restore the secrets that the release had")
+    .option("--with-variables", "Also restore the stored variables that the release had")
     .argument("[stack]")
     .action(async (stack: string | undefined, flags: Flags) => {
       const request = {

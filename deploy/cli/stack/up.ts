@@ -54,7 +54,8 @@ export function addDown(command: Command, context: Context): void {
       const { remove, removeWithVolumes } = await import("./progress.ts");
       if (flags.projectName !== undefined && flags.volumes !== true) return remove(context, [flags.projectName], flags);
       const { claimOf } = await import("../../client/operations/project/claim.ts");
-      const project = await projectOf(context, flags);
+      const { withStoredVariables } = await import("../../client/operations/variables/stored.ts");
+      const project = await withStoredVariables(context, await projectOf(context, flags));
       const options = { ...flags, claim: await claimOf(context, project) };
       await (flags.volumes === true
         ? removeWithVolumes(context, project, options)

@@ -41,6 +41,16 @@ export {
   restoreCluster,
 } from "./system/restore.ts";
 export { type ProjectRequest, findProject } from "./up/find.ts";
+export {
+  type StackVariablesPlan,
+  type StackVariablesRequest,
+  type StackVariablesResult,
+  changeStackVariables,
+  listStackVariables,
+  planStackVariables,
+  removeStackVariables,
+} from "./variables/change.ts";
+export { parseDotEnv } from "./variables/dot-env.ts";
 export { type BackupRequest as VolumeBackupRequest, type JobProgress, backupVolume } from "./volume/backup.ts";
 export { type FailoverProgress, type FailoverRequest, failoverVolume } from "./volume/failover.ts";
 export { type MoveProgress, type MoveRequest, moveVolume } from "./volume/move.ts";

@@ -1,9 +1,10 @@
 // Loads Compose files as a project, without building specs. `docker stack` and Compose read the same lines differently,
 // so the command chooses the rules: Compose's for `tsswarm up`, and otherwise those of `docker stack` (decision 0040).
 
-import { basename, dirname, resolve } from "node:path";
+import { basename, dirname, join, resolve, sep } from "node:path";
 import { exhausted, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 import { checkStackSize } from "../../../proto/model/service/stack-size.ts";
+import type { VariableValues } from "../../../proto/model/service/stack-variables.ts";
 import { Losses } from "./losses.ts";
 import { isNeedsUp, needsUp } from "./needs-up.ts";
 import { Notes, Obstacles } from "./notes.ts";
@@ -34,6 +35,10 @@ export interface LoadRequest extends Pick<ReadContext, "obstacles"> {
   readonly files: Files;
   /** Those of the env files that `env` was read from. */
   readonly envLosses?: Losses | undefined;
+  /** The stack's stored variables. They override the others, and are the content of the project's .env. */
+  readonly stored?: VariableValues | undefined;
+  /** Another content for that file. */
+  readonly dotEnv?: VariableValues | undefined;
 }
 
 export interface Project {
@@ -46,7 +51,9 @@ export function loadProject(request: LoadRequest): Project {
   if (request.paths.length === 0) throw errorAt(undefined, "Specify a Compose file (with --compose-file)");
   const sources = new Sources(request.files, request.cwd);
   if (request.name !== undefined) checkServiceCount(filesOf(request).map(({ path }) => request.files.text(path)));
-  return request.isUp === true ? loadForCompose(request, sources) : loadForStack(request, sources);
+  const project = request.isUp === true ? loadForCompose(request, sources) : loadForStack(request, sources);
+  for (const [path, written] of sources.texts()) project.reading.used.texts.set(path, written);
+  return project;
 }
 
 function loadForCompose(request: LoadRequest, sources: Sources): Project {
@@ -120,7 +127,8 @@ function begin(request: LoadRequest, sources: Sources, dialect: Dialect): Combin
   const notes = { obstacles, warnings: new Notes(), hints: new Notes(), losses: new Losses() };
   notes.losses.addAll(request.envLosses);
   const dotEnv = resolve(directory, ".env");
-  const skipped = isUp || request.envFiles.length > 0 ? undefined : { path: dotEnv, name: sources.nameOf(dotEnv) };
+  const isReplaced = request.envFiles.length > 0 || request.stored !== undefined;
+  const skipped = isUp || isReplaced ? undefined : { path: dotEnv, name: sources.nameOf(dotEnv) };
   const variables = { env: request.env, envByFile: new Map(), lossOfUnset: skippedVariables(files, skipped) };
   const spend = budget(valuesMaxOf(files));
   const reading: ReadContext = {
@@ -130,19 +138,34 @@ function begin(request: LoadRequest, sources: Sources, dialect: Dialect): Combin
     isDeploy: request.name !== undefined,
     files,
     ...variables,
-    used: { paths: filesOf(request).map(({ path }) => path), profiles: [], variables: new Map(), inputs: new Map() },
+    givenEnv: request.env,
+    // Compose files in a subdirectory name it as ../.env.
+    isDotEnv: (path) => basename(path) === ".env" && join(directory, sep).startsWith(join(dirname(path), sep)),
+    dotEnv: undefined,
+    used: {
+      paths: filesOf(request).map(({ path }) => path),
+      profiles: [],
+      variables: new Map(),
+      inputs: new Map(),
+      inEnvFiles: new Set(),
+      texts: new Map(),
+    },
     interpolates,
     directory,
     ...notes,
     spend,
   };
   const envFiles = request.envFiles.map((path) => ({ path, absolute: resolve(cwd, path) }));
-  const env = withEnvFiles(envFiles, reading);
+  const givenEnv = withEnvFiles(envFiles, reading);
+  // Their variables are recorded only if the project uses them.
+  reading.used.texts.clear();
+  const env = { ...givenEnv, ...request.stored };
   // Without profiles, Compose enables the one with the empty name.
   const listed = env["COMPOSE_PROFILES"]?.split(",") ?? (isUp ? [""] : []);
   const profiles = request.profiles.length > 0 ? request.profiles : listed;
   reading.used.profiles.push(...profiles.map((name) => name.trim()));
-  return { sources, reading: { ...reading, env }, profiles: reading.used.profiles, above: [] };
+  const complete = { ...reading, env, givenEnv, dotEnv: request.dotEnv ?? request.stored };
+  return { sources, reading: complete, profiles: reading.used.profiles, above: [] };
 }
 
 function budget(max: number): ReadContext["spend"] {

@@ -4,6 +4,7 @@
 import { join, resolve } from "node:path";
 import { VALUES_MAX } from "../../../proto/base/value-limit.ts";
 import type { LocalInput, StoredSource } from "../../../proto/gen/stack-versions.ts";
+import type { VariableValues } from "../../../proto/model/service/stack-variables.ts";
 import { type Notes, type Obstacles, mapAll } from "./notes.ts";
 import { type SourceLocation, own } from "./location.ts";
 import type { Loss, Losses } from "./losses.ts";
@@ -33,6 +34,12 @@ interface Usage {
   readonly profiles: string[];
   readonly variables: Map<string, { readonly isSet: boolean; readonly at: SourceLocation | undefined }>;
   readonly inputs: Map<string, LocalInput>;
+  /** The variables that env files refer to. */
+  readonly inEnvFiles: Set<string>;
+  /** What services got from the project's .env. Unset if none names it. */
+  dotEnv?: VariableValues;
+  /** The files that were read as text, by path. */
+  readonly texts: Map<string, string>;
 }
 
 /** A pasted file is parsed by a server that others share, so it gets less time. */
@@ -59,6 +66,12 @@ export interface ReadContext {
   readonly isDeploy: boolean;
   readonly files: Files;
   readonly env: Variables;
+  /** The variables of the shell and of --env-file, which the stored ones override in `env`. */
+  readonly givenEnv: Variables;
+  /** Whether the env file is the project's .env, which stored variables replace. */
+  isDotEnv(path: string): boolean;
+  /** Replaces the content of that file. */
+  readonly dotEnv: VariableValues | undefined;
   readonly used: Usage;
   /** The variables of each Compose file, by its name in locations. An included file also has those of its own .env. */
   readonly envByFile: Map<string, Variables>;

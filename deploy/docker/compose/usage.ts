@@ -27,6 +27,6 @@ export function checkNoVariableLost({ files, used }: ReadContext): void {
   if (names[0] === undefined) return;
   throw errorAt(
     used.variables.get(names[0])?.at,
-    `this file was deployed with ${names.join(", ")} set, and values are not stored: add them to the variables`,
+    `this file was deployed with ${names.join(", ")} set, and the stack does not store that: add them to the variables`,
   );
 }

@@ -63,6 +63,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getStackVersions",
   "listReleases",
   "exportRelease",
+  "getStackVariables",
   "listRoutes",
   "getRouteCa",
   "listTasks",

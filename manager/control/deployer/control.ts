@@ -150,6 +150,13 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
       if (!ownsStack(user, request.stack)) requireGrant(user, `deploy the images of stack ${request.stack}`, grant);
       return control.getStackImages(request, context);
     },
+    getStackVariables: async (request, context) => {
+      const { from } = stack(request);
+      if (from !== "" && !ownsStack(user, from))
+        requireGrant(user, `copy the variables of stack ${from}`, { kind: "env-from", value: from });
+      return control.getStackVariables(request, context);
+    },
+    setStackVariables: async (request, context) => control.setStackVariables(stack(request), context),
     postponeExpiry: async (request, context) => control.postponeExpiry(stack(request), context),
 
     logs: (request, context) => logs({ ...lookups, logAccess: logAccess(view, user) }, request, context),

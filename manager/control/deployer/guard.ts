@@ -69,6 +69,7 @@ function checkEvent(review: Review, event: StoreEvent): void {
       break;
     case "deployment":
     case "expiration":
+    case "stackEnvironment":
     case "stackProject":
     case "stackVersion":
       requireStack(user, event.object.stack);

@@ -177,6 +177,7 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     facts: { state: enumValueName(Deployment_State, state) },
     details: { reason: noteOf(reason, why) },
   }),
+  stackEnvironment: () => ({ type: "stack", about: {} }),
   stackProject: () => ({ type: "stack", about: {} }),
   stackVersion: () => ({ type: "stack", about: {} }),
   expiration: (expiry) => ({

@@ -19,6 +19,8 @@ import { stackImages } from "./releases/stack-images.ts";
 import { ReleasePass } from "./releases/pass.ts";
 import { getStackVersions } from "./releases/stored-files.ts";
 import { postponeExpiry } from "../services/ownership/stack-expiry.ts";
+import { getStackVariables, setStackVariables } from "./variables/calls.ts";
+import { limitedUser } from "../../../proto/model/users/permissions.ts";
 import { listStackVolumes } from "./volumes.ts";
 import type { AlertCheck } from "../../mechanisms/registration/alert-check.ts";
 import { deployFailed } from "../../../proto/model/monitoring/conditions.ts";
@@ -50,6 +52,9 @@ export function handlers(deps: StackDeps): FeatureHandlers {
     listReleases: paged(deps.clock, (request) => listReleases(store.view(), request)),
     exportRelease: paged(deps.clock, (request) => exportRelease(deps, store.view(), request)),
     getStackImages: asHandler((request) => stackImages(store.view(), request)),
+    getStackVariables: asHandler((request) => getStackVariables(store.view(), request)),
+    setStackVariables: (request, context) =>
+      store.update((tx) => setStackVariables(tx, request, { ...deps, user: limitedUser(context) })).then(() => ({})),
     postponeExpiry: ({ stack }) => store.update((tx) => postponeExpiry(tx, stack)).then(() => ({})),
     listStackVolumes: paged(deps.clock, (request) => listStackVolumes(store.view(), request)),
   };

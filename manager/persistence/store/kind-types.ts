@@ -26,6 +26,7 @@ import type {
   NormalizedVolumeCopy,
 } from "../../../proto/model/objects.ts";
 import type { NormalizedStackProject } from "../../../proto/model/service/project-identity.ts";
+import type { NormalizedStackEnvironment } from "../../../proto/model/service/stack-variables.ts";
 import type { NormalizedStackVersion } from "../../../proto/model/service/stack-versions.ts";
 import type { NormalizedStep, NormalizedDeployment } from "../../../proto/model/service/stack.ts";
 import type { ImageCheck } from "../../../proto/gen/alerts.ts";
@@ -136,6 +137,10 @@ export interface Types {
   readonly stackVersion: {
     readonly object: NormalizedStackVersion;
     readonly lookups: { readonly byStack: string; readonly byRevision: string };
+  };
+  readonly stackEnvironment: {
+    readonly object: NormalizedStackEnvironment;
+    readonly lookups: { readonly byStack: string };
   };
   readonly stackProject: { readonly object: NormalizedStackProject; readonly lookups: { readonly byStack: string } };
   readonly expiration: { readonly object: NormalizedExpiry; readonly lookups: { readonly byStack: string } };

@@ -40,6 +40,7 @@ import {
   normalizeTask,
 } from "../../../proto/model/objects.ts";
 import { StackProject } from "../../../proto/gen/stack-projects.ts";
+import { StackEnvironment } from "../../../proto/gen/stack-variables.ts";
 import { StackVersion } from "../../../proto/gen/stack-versions.ts";
 import { Deployment, DeploymentStep, StackExpiry } from "../../../proto/gen/stacks.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
@@ -267,6 +268,12 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
       }),
     },
     secrets: { source: "never shown", fingerprints: "never shown" },
+  },
+  stackEnvironment: {
+    message: StackEnvironment,
+    normalize: withMeta,
+    lookups: { byStack: by(({ stack }) => stack) },
+    secrets: { values: "never shown", valuesBefore: "never shown" },
   },
   stackProject: {
     message: StackProject,

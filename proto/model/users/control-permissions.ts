@@ -107,6 +107,8 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   listReleases: "view",
   exportRelease: ["deploy", "rollback", "stacks"],
   getStackImages: ["deploy", "up --from", "stacks"],
+  getStackVariables: ["deploy", "env ls", "stacks"],
+  setStackVariables: ["deploy", "env set", "stacks"],
   postponeExpiry: ["deploy", "stack deploy", "stacks"],
   watchDeployment: "view",
   listTasks: "view",

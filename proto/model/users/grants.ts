@@ -23,6 +23,7 @@ export const GRANT_KINDS = [
   "login",
   "http",
   "service",
+  "env-from",
 ] as const;
 
 export type GrantKind = (typeof GRANT_KINDS)[number];

@@ -56,7 +56,7 @@ export async function runCommand(words: readonly string[], stage: CommandSetup =
     control: () =>
       stage.control === undefined
         ? Promise.reject(new Error("nothing is asked of a manager"))
-        : Promise.resolve(stage.control as Client<typeof ControlService>),
+        : Promise.resolve(withoutVariables(stage.control) as Client<typeof ControlService>),
     http: () => Promise.resolve(new HttpTransport(api?.path ?? "/dev/null", signal)),
     ...(stage.isRemote === true && { socketPath: () => Promise.resolve(undefined) }),
     signal,
@@ -85,4 +85,10 @@ export async function runCommand(words: readonly string[], stage: CommandSetup =
   }
   api?.close();
   return { out: bufferedText(stdout), err: bufferedText(stderr), code };
+}
+
+/** Every deploy asks for the stack's stored variables, which few tests are about. */
+function withoutVariables(control: NonNullable<CommandSetup["control"]>): typeof control {
+  if (control.getStackVariables !== undefined) return control;
+  return { ...control, getStackVariables: () => Promise.resolve({ revision: "", isDeployed: false }) };
 }

@@ -11,6 +11,8 @@ export const COMPOSE: WarningTable = {
     "other-file-ignored": "The directory's files have the same precedence as in Compose.",
     "plan-skips-build": "A plan changes nothing, and says which part it cannot show.",
     "project-files": "Sockets and devices hold no data, and permissions stay as they are locally.",
+    "variable-unused": "The variable is stored as asked, for files that use it later.",
+    "variables-not-restored": "The user asked for the values of the release, which the services get.",
     "orphans-kept": "Keeping the services is the safe outcome.",
     "kept-without-source": "The user deploys without the source, so the service keeps what was last deployed.",
     "not-promoted": "The service stays as it is. One that is built, or has no image, needs consent or is rejected.",

@@ -8,6 +8,7 @@ import type { OnProgress, OperationClient } from "../../operation.ts";
 import type { ImageKept } from "../service/images.ts";
 import { type StackDeployRequest, deployStack, planStack } from "../stack/deploy.ts";
 import type { StackEvent, StackResult } from "../stack/wait.ts";
+import { rollbackVariables } from "../variables/rollback.ts";
 import { exportRelease } from "./export.ts";
 
 export interface StackRollbackRequest extends Pick<
@@ -18,6 +19,8 @@ export interface StackRollbackRequest extends Pick<
   readonly to?: number | undefined;
   /** Also restores the contents that the stack's secrets had. */
   readonly withSecrets?: boolean | undefined;
+  /** Also restores the stored variables that the release had, and the secrets that are made from them. */
+  readonly withVariables?: boolean | undefined;
 }
 
 export interface StackRollbackPlan {
@@ -59,11 +62,15 @@ async function planned(
   const { name } = request;
   const prepared = await exportRelease(client, { ...request, rollbackTo: request.to ?? 0 }, onProgress);
   const to = prepared.redeploy?.release ?? 0;
-  const deploy = { ...request, prepared, prune: true };
+  const deploy = {
+    ...request,
+    ...(await rollbackVariables(client, { ...request, prepared }, onProgress)),
+    prune: true,
+  };
   const plan = await planStack(client, deploy, (event) =>
     event.kind === "warning" ? onPlanWarning(event) : undefined,
   );
-  if (plan.steps.every(({ action }) => action === Action.KEEP))
+  if (deploy.variablesChange.variables === undefined && plan.steps.every(({ action }) => action === Action.KEEP))
     throw preconditionError(
       `stack ${name} already runs the services of release ${to}, and a rollback keeps the current secrets and variables: ` +
         `to restore those, add --with-secrets or --with-variables, or choose another release with --to`,

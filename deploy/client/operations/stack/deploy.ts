@@ -19,13 +19,14 @@ import { prepareUp } from "../up/prepare.ts";
 import { replacementText } from "../up/choices.ts";
 import type { FilesStored } from "../up/types.ts";
 import { ask } from "./ask.ts";
+import { type VariablesOptions, withStoredVariables } from "../variables/stored.ts";
 import { deployedServices } from "./deployed.ts";
 import { type PrepareRequest, type PreparedStack, type StackOptions, prepareStack } from "./prepare.ts";
 import { sendStack } from "./send.ts";
 import { type StackEvent, type StackResult, type StackTarget, followDeployment } from "./wait.ts";
 import { type ExpiryEvent, type ExpiryOptions, checkedExpiry, reportExpiry, willExpire } from "./expiry.ts";
 
-export interface StackDeployRequest extends StackTarget, StackOptions, ExpiryOptions, ValueOptions {
+export interface StackDeployRequest extends StackTarget, StackOptions, ExpiryOptions, ValueOptions, VariablesOptions {
   /** Default: 10 minutes, and longer for rolling updates. */
   readonly timeoutMs?: number | undefined;
   /** False leaves a failed deploy as it is. */
@@ -47,9 +48,10 @@ export interface StackDeployRequest extends StackTarget, StackOptions, ExpiryOpt
 /** Returns the steps of a deploy in order, with the `dataChanges` that it would ask about, and changes nothing. */
 export async function planStack(
   client: OperationClient,
-  request: StackDeployRequest,
+  given: StackDeployRequest,
   onProgress: OnProgress<ImageKept | FilesStored | ExpiryEvent>,
 ): Promise<{ readonly steps: readonly PlannedStep[]; readonly dataChanges?: string }> {
+  const request = given.prepared === undefined ? await withStoredVariables(client, given) : given;
   const checked = await withCheckedProject(client, request, await checkedExpiry(client, request));
   const prepared = await prepare(client, { ...request, plan: true }, onProgress);
   const { doubts = [], logins, redeploy, replacements = [], spec } = prepared;
@@ -70,9 +72,10 @@ export async function planStack(
 /** Resolves when the services run and their routes are served. Throws with the reason "deployment-failed". */
 export async function deployStack(
   client: OperationClient,
-  request: StackDeployRequest,
+  given: StackDeployRequest,
   onProgress: OnProgress<StackEvent | ImageKept>,
 ): Promise<StackResult> {
+  const request = given.prepared === undefined ? await withStoredVariables(client, given) : given;
   const { name, detach = false, ignore = [], prune = false, rollback = true, timeoutMs = 0 } = request;
   const checked = await withCheckedProject(client, request, await checkedExpiry(client, request));
   const note = await releaseNoteOf(client, request);
@@ -95,6 +98,7 @@ export async function deployStack(
     note,
     redeploy,
     replaces: request.replaces,
+    variables: request.variablesChange,
     noRollback: !rollback,
   };
   const response = await sendStack(client, spec, { ...options, requestId }, onProgress).catch(

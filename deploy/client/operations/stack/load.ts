@@ -5,6 +5,7 @@ import { basename, resolve } from "node:path";
 import { invalid } from "../../../../proto/base/errors.ts";
 import type { StoredSource } from "../../../../proto/gen/stack-versions.ts";
 import { ALLOWANCES } from "../../../../proto/model/service/privileges.ts";
+import type { VariableValues } from "../../../../proto/model/service/stack-variables.ts";
 import { type LoadRequest, type Project, loadProject } from "../../../docker/compose/load.ts";
 import type { Losses } from "../../../docker/compose/losses.ts";
 import { type Files, type ReadContext, attempt } from "../../../docker/compose/read-context.ts";
@@ -12,6 +13,7 @@ import { hostPathNotes } from "../../../docker/compose/stack/host-paths.ts";
 import { withPreviewImages } from "../../../docker/compose/stack/preview-images.ts";
 import { type ConvertedStack, stackOf } from "../../../docker/compose/stack/stack.ts";
 import { checkNoVariableLost } from "../../../docker/compose/usage.ts";
+import { checkNoneOverridden } from "../../../docker/compose/variables.ts";
 import { type OnProgress, reportWarnings } from "../../operation.ts";
 import { linesOf, readBounded } from "../../small-files.ts";
 import { pathsOf } from "./build-consent.ts";
@@ -28,6 +30,8 @@ export interface LocalProject {
   readonly directory: string;
   /** The caller's environment, without the project's env files. */
   readonly env: Readonly<Record<string, string | undefined>>;
+  /** The env files that the caller named. */
+  readonly envFiles?: readonly string[];
   /** The caller chose the stack's name, so the stack may be another project's. */
   readonly isNameExplicit: boolean;
   /** The name is not just the directory's. */
@@ -59,6 +63,8 @@ export interface StackSource extends ConsentOptions {
   readonly localProject?: LocalProject | undefined;
   /** @internal The images that are built get names of the stack's own. */
   readonly renamesImages?: boolean | undefined;
+  /** @internal The stack's stored variables. `withStoredVariables` sets them. */
+  readonly stored?: VariableValues | undefined;
   /** @internal Has the files that were already read. */
   readonly disk?: Files | undefined;
   /** @internal Those of the env files that `variables` were read from. */
@@ -122,12 +128,15 @@ export function readProject(
     obstacles,
     isUp: source.up,
     envLosses: source.envLosses,
+    stored: source.stored,
     env: source.variables ?? {},
   };
   const survey = (): readonly Consent[] =>
     missingConsent({ request, builds: Boolean(source.build), outside: (path) => paths.outside(path) });
   const paths: ProjectPaths = new ProjectPaths({ composeFiles: files, envFiles, allow, survey });
-  return { ...loadProject(texts === undefined ? { ...request, files: paths.guard(disk) } : request), paths };
+  const project = loadProject(texts === undefined ? { ...request, files: paths.guard(disk) } : request);
+  if (source.stored !== undefined) checkNoneOverridden(project, name ?? "");
+  return { ...project, paths };
 }
 
 function pastedPath({ name }: StackText): string {

@@ -22,7 +22,7 @@ export interface StackVersions {
   readonly versions: readonly DeployedVersion[];
   /** From the current version. Empty while a deploy is in progress. */
   readonly differences: readonly StackDifference[];
-  /** That of the requested version, which by default is the current one. */
+  /** That of the requested version, which by default is the current one. It has no values of variables. */
   readonly source: StoredSource | undefined;
 }
 
@@ -48,7 +48,7 @@ export async function stackVersions(
       missing: OMISSION_TEXTS[omission],
     })),
     differences: differences.map((each) => ({ ...each, lines: shownDifferences(each.lines, { showValues }) })),
-    source: source.length === 0 ? undefined : StoredSource.decode(source),
+    source: source.length === 0 ? undefined : { ...StoredSource.decode(source), rendering: undefined },
   };
 }
 

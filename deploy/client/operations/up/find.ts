@@ -58,7 +58,7 @@ export function findProject(request: ProjectRequest, onProgress: OnProgress): St
   const isNameExplicit = (request.name ?? "") !== "";
   return {
     ...request,
-    localProject: { directory, env: shell, isNameExplicit, isNameDeclared },
+    localProject: { directory, env: shell, envFiles, isNameExplicit, isNameDeclared },
     name,
     files,
     disk,

@@ -3,6 +3,7 @@
 import { resolve } from "node:path";
 import { errorText, isSwarmError, unlessCode } from "../../../../proto/base/errors.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
+import { withStoredVariables } from "../../../client/operations/variables/stored.ts";
 import { loadStack } from "../../../client/operations/stack/load.ts";
 import { localInputNotes, textsOf } from "../../../client/operations/stack/redeploy.ts";
 import { type DeployedVersion, differenceLines, stackVersions } from "../../../client/operations/stack/versions.ts";
@@ -46,8 +47,12 @@ export const STACK_FILE_STREAMS: StreamHandlers<StackFileStreams> = {
     if (parsed.kind !== "deploy") throw malformed();
     const deploy = await withBase(operationClient(context), parsed);
     try {
-      // The user may not have named the stack yet.
-      loadStack({ ...requestOf(deploy), name: deploy.stack || "stack", build: false }, () => undefined);
+      // The user may not have named the stack yet, or may still be typing the name.
+      const request = { ...requestOf(deploy), name: deploy.stack || "stack" };
+      const complete = await withStoredVariables(operationClient(context), request).catch(
+        unlessCode("PermissionDenied"),
+      );
+      loadStack({ ...(complete ?? request), build: false }, () => undefined);
     } catch (error) {
       if (!isSwarmError(error)) throw error;
       const { file = "", line = "0", problem = errorText(error) } = error.details;

@@ -53,24 +53,33 @@ function resolveEnvironment(key: string, service: Service, reading: ReadContext)
 function entriesOf(files: readonly EnvFile[], reading: ReadContext, inline?: object): Readonly<Record<string, string>> {
   let all: Readonly<Record<string, string>> = {};
   for (const file of files) {
-    const text = attempt(reading, () => textOf(file, reading)) ?? "";
-    const lines = text.match(/^[ \t]*[^\s#]/gm)?.length ?? 0;
-    reading.spend(locationOf(file), lines + text.length / CHARACTERS_PER_VALUE);
-    const isRaw = reading.dialect === "stack" || file.format === "raw";
-    const source = { file: file.path ?? file.absolute, text };
-    const entries = isRaw
-      ? rawEntries(source, reading)
-      : dotEnvEntries(source, { ...reading, env: { ...all, ...reading.env } });
-    if (isRaw && file.format !== "raw") noteComposeSyntax(source, reading);
+    const isDotEnv = reading.isDotEnv(file.absolute);
+    const replaced = isDotEnv ? reading.dotEnv : undefined;
+    const entries = replaced === undefined ? readEntries(file, reading, all) : new Map(Object.entries(replaced));
+    if (isDotEnv && inline !== undefined)
+      reading.used.dotEnv = { ...reading.used.dotEnv, ...Object.fromEntries(entries) };
     if (inline !== undefined && reading.isDeploy) {
       const used = [...entries].filter(([key]) => !Object.hasOwn(inline, key)).map((entry) => entry.join("="));
-      checkServiceEntries(used, source.file);
+      checkServiceEntries(used, file.path ?? file.absolute);
     }
     // Each file copies the entries of the earlier ones.
     reading.spend(locationOf(file), Object.keys(all).length);
     all = { ...all, ...Object.fromEntries(entries) };
   }
   return all;
+}
+
+function readEntries(file: EnvFile, reading: ReadContext, earlier: Variables): ReadonlyMap<string, string> {
+  const text = attempt(reading, () => textOf(file, reading)) ?? "";
+  if (!reading.isDotEnv(file.absolute)) reading.used.texts.set(file.absolute, text);
+  const lines = text.match(/^[ \t]*[^\s#]/gm)?.length ?? 0;
+  reading.spend(locationOf(file), lines + text.length / CHARACTERS_PER_VALUE);
+  const source = { file: file.path ?? file.absolute, text };
+  if (reading.dialect !== "stack" && file.format !== "raw")
+    return dotEnvEntries(source, { ...reading, env: { ...earlier, ...reading.env } });
+  const entries = rawEntries(source, reading);
+  if (file.format !== "raw") noteComposeSyntax(source, reading);
+  return entries;
 }
 
 function textOf(file: EnvFile, { files }: ReadContext): string {

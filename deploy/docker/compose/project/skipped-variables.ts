@@ -5,7 +5,8 @@ import { isSwarmError } from "../../../../proto/base/errors.ts";
 import type { Loss } from "../losses.ts";
 import type { Files } from "../read-context.ts";
 
-const DEFINITION = /^[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:]/gm;
+/** Captures the name in each line of a .env file that gives a value. */
+export const DEFINITION: RegExp = /^[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:]/gm;
 
 /**
  * Returns a function that gives the loss for an unset variable, if there is one. `dotEnv` is the file that Compose would

@@ -54,6 +54,11 @@ export class Sources {
     return (isCut ? all.slice(0, 1) : all).map((document) => ({ node: document.root(), path: [], reading }));
   }
 
+  /** The files that have been read, by path. */
+  texts(): readonly (readonly [string, string])[] {
+    return [...this.#documents].map(([path, { text }]) => [path, text]);
+  }
+
   emptyError({ path }: Source): SwarmError {
     return errorAt({ file: this.nameOf(path), line: 1 }, "top-level object must be a mapping: the file is empty");
   }

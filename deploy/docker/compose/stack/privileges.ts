@@ -59,7 +59,10 @@ export function privilegesOf(service: Service, { allowed, obstacles, reading }: 
     allowed.includes(name) ? obstacles.attempt(() => withErrorContext(at(name), name, value)) : undefined;
   const readFile = (path: string): string => {
     noteInput(reading, "file", "security_opt");
-    return reading.files.text(absolutePath(path, reading));
+    const absolute = absolutePath(path, reading);
+    const text = reading.files.text(absolute);
+    reading.used.texts.set(absolute, text);
+    return text;
   };
   return {
     privileged: read("privileged", () => service.privileged) ?? false,

@@ -36,7 +36,7 @@ import { autoscaleOf } from "./scaling.ts";
 import { withSidecars } from "../up/sidecars.ts";
 import { attempt } from "../read-context.ts";
 
-const IMAGE_LABEL = "com.docker.stack.image";
+export const IMAGE_LABEL = "com.docker.stack.image";
 
 export interface ConvertedStack {
   readonly spec: StackSpec;

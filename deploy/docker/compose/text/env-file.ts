@@ -13,7 +13,9 @@ interface EnvFile {
 }
 
 type Entries = ReadonlyMap<string, string>;
-type EnvContext = Pick<ReadContext, "env" | "hints" | "losses" | "spend">;
+type EnvContext = Pick<ReadContext, "env" | "hints" | "losses" | "spend"> & {
+  readonly used?: Pick<ReadContext["used"], "inEnvFiles">;
+};
 
 const NAME = /(?:export[ \t]+)?([\p{L}\p{N}_.[\]-]+)[ \t]*(?:([=:])|(?=\n|$))/uy;
 const VALUE = /[ \t]*(?:"([^"\\]*(?:\\.[^"\\]*)*)"|'([^'\\]*(?:\\.[^'\\]*)*)')|(?![ \t]*["'])([^\n]*)/sy;
@@ -23,10 +25,10 @@ const BLANK = /\s+|#[^\n]*/y;
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", '"': '"', "\\": "\\", $: "$$" };
 
 /** A name without a value is looked up in `env`, and omitted if it is not set there. */
-export function rawEntries({ file, text }: EnvFile, { env }: EnvContext): Entries {
+export function rawEntries({ file, text }: EnvFile, around: EnvContext): Entries {
   const entries = new Map<string, string>();
   for (const [name, written] of parseEnvFile(text.split("\n"), (line) => invalidLine({ file, line }))) {
-    const value = written ?? own(env, name);
+    const value = written ?? lookUp(around, name);
     if (value !== undefined) entries.set(name, value);
   }
   return entries;
@@ -66,7 +68,7 @@ export function dotEnvEntries({ file, text }: EnvFile, around: EnvContext): Entr
     const expand = (value: string): string =>
       interpolate(value, {
         dialect: "compose",
-        lookUp: (other) => own(around.env, other) ?? entries.get(other),
+        lookUp: (other) => lookUp(around, other) ?? entries.get(other),
         // The variable's name may be a part of a password, so neither the message nor the flag has it.
         missing: () =>
           around.losses.add(at, {
@@ -75,12 +77,17 @@ export function dotEnvEntries({ file, text }: EnvFile, around: EnvContext): Entr
           }),
       });
     const value =
-      sign === undefined ? own(around.env, name) : withErrorContext(at, name, () => valueOf(take(VALUE), expand));
+      sign === undefined ? lookUp(around, name) : withErrorContext(at, name, () => valueOf(take(VALUE), expand));
     if (value === undefined) continue;
     around.spend(at, value.length / CHARACTERS_PER_VALUE);
     entries.set(name, value);
   }
   return entries;
+}
+
+function lookUp({ env, used }: EnvContext, name: string): string | undefined {
+  used?.inEnvFiles.add(name);
+  return own(env, name);
 }
 
 function valueOf([, double, single, bare]: readonly (string | undefined)[], expand: (text: string) => string): string {

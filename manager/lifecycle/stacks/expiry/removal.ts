@@ -9,6 +9,7 @@ import { Action, DeploymentState, StepState, hasEnded } from "../../../../proto/
 import { newStep, newestDeployment, withDeploymentState, withFailure } from "../deployments.ts";
 import { membersOf } from "../../services/ownership/stack-members.ts";
 import { nextDeployment } from "../requests/submit.ts";
+import { removeVariables } from "../variables/record.ts";
 import { stackCopies } from "../volumes.ts";
 import { isOnDownNode } from "../../../persistence/store/lookups.ts";
 import { isFinished } from "../../../mechanisms/volumes/jobs.ts";
@@ -77,6 +78,7 @@ function finishDeletion(turn: Turn, { id, meta, stack }: NormalizedExpiry): void
   const deployment = withFailure(turn.deployment, compose(lines.join("\n")));
   write(turn, () => {
     tx.expirations.remove(id);
+    removeVariables(tx, stack);
     finish({ ...turn, deployment }, pending === undefined ? DeploymentState.COMPLETE : DeploymentState.FAILED);
   });
 }

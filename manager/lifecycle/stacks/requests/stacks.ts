@@ -52,6 +52,7 @@ import { planStack } from "../plan/plan.ts";
 import { checkProject, claimStack } from "../project/claim.ts";
 import { nextDeployment, submitDeployment } from "./submit.ts";
 import { checkVolumeDrivers } from "../plan/volume-drivers.ts";
+import { checkDeployVariables, putVariables } from "../variables/record.ts";
 import { findDeployment } from "./watch.ts";
 import { type Requester, expireNow, expiryOf, putExpiry } from "../../services/ownership/stack-expiry.ts";
 import { plannedExpiry } from "../plan/expiry.ts";
@@ -155,12 +156,17 @@ export async function* deployStack(
   } else if (deploymentOf(real, info) === undefined) {
     checkProject(real, claim);
     checkIdle(deps, real, stack.name);
+    checkDeployVariables(real, options);
     await plan();
     const timeoutMs = options.timeoutMs || defaultTimeoutMs(draft);
     const fingerprints = await fingerprintsOf(draft, stack);
     const accept = (tx: WriteTx): void => {
       // A large deployment is stored in several transactions, and another stack's may have come between them.
       claimStack(tx, claim);
+      checkDeployVariables(tx, options);
+      const { variables } = options.variables ?? {};
+      if (variables !== undefined)
+        putVariables(tx, { ...info, variables, revision: info.id, deploymentId: info.id, user: limitedUser(context) });
       checkOthers(tx);
       putExpiry(tx, stack.name, plannedExpiry(tx, deploy, tx.atMs));
     };

@@ -15,6 +15,7 @@ import { advanceRemoval, release } from "./remove.ts";
 import { TransactionFull, type Turn, beginTurn, write } from "./turn.ts";
 import type { NodeReports } from "../unreachable.ts";
 import { settleProject } from "../project/record.ts";
+import { settleVariables } from "../variables/record.ts";
 import { postponeDeadline } from "./slow-starts.ts";
 import { removeSettled, settleFiles } from "./settle-files.ts";
 
@@ -74,6 +75,7 @@ export class DeployPass implements Pass {
   #stack(tx: WriteTx, stack: string, run: TimedRun): number {
     this.#wakes.delete(stack);
     settleProject({ ...run, tx }, stack);
+    settleVariables({ ...run, tx }, stack);
     removeSettled({ ...run, tx }, stack);
     const { looks } = tx;
     const deployments = tx.deployments.byStack(stack);

@@ -36,6 +36,7 @@ const RULES: { readonly [K in Kind]: ((object: Objects[K], scope: Scope) => bool
   config: (file, scope) => seesFile(scope, "config", file),
   deployment: ({ stack }, scope) => scope.hasStack(stack),
   deploymentStep: ({ deploymentId }, scope) => scope.hasStack(scope.view.deployments.get(deploymentId)?.stack),
+  stackEnvironment: ({ stack }, scope) => scope.hasStack(stack),
   stackProject: ({ stack }, scope) => scope.hasStack(stack),
   stackVersion: ({ stack }, scope) => scope.hasStack(stack),
   expiration: ({ stack }, scope) => scope.hasStack(stack),

@@ -170,6 +170,13 @@ const CHANGES: Requests = {
   getStackImages: stack,
   postponeExpiry: stack,
   getStackVersions: stack,
+  getStackVariables: (t) => [{ stack: t.name }, { stack: OWN.name, from: t.name }],
+  setStackVariables: (t) => ({
+    stack: t.name,
+    change: { variables: { values: { NAME: "value" } } },
+    mayBeDeployed: true,
+    requestId: "request",
+  }),
   exportRelease: stack,
   deployStack: (t) =>
     [...new Set([t.name, OWN.name])].map((name) =>

@@ -183,6 +183,8 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   getStackVersions: { stack: "shop", number: 0 },
   listReleases: { stack: "shop" },
   exportRelease: { stack: "shop", withSecrets: false, keep: [] },
+  getStackVariables: { stack: "shop", from: "" },
+  setStackVariables: { stack: "shop", change: undefined, removes: true, mayBeDeployed: false, requestId: "r" },
   postponeExpiry: { stack: "shop", requestId: "" },
   watchDeployment: { stack: "shop", requestId: "" },
   listTasks: { filters: [] },
@@ -275,7 +277,7 @@ for (const caller of [OPERATOR, WORKER]) {
     const watched = texts.find(({ name }) => name === "watch")?.text ?? "";
     assert.deepEqual(
       KIND_NAMES.filter((kind) => !watched.includes(`"id":"${kind}"`)),
-      ["stackVersion", "stackProject", "userCa", "signIn", "issuer"],
+      ["stackVersion", "stackEnvironment", "stackProject", "userCa", "signIn", "issuer"],
       "the kinds that are not watched",
     );
     for (const { name, text } of texts)

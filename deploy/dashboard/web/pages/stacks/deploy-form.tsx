@@ -86,7 +86,7 @@ export function DeployForm({ action, onDiscard, onEdit, onSubmit, onVariables, s
         ))}
         <Field
           label="Variables"
-          hint={`${use}. Write one NAME=VALUE per line, without quotes. Values are not stored with the file.`}
+          hint={`${use}. Write one NAME=VALUE per line, without quotes. Leave out those that the stack stores.`}
           placeholder={needed.map((name) => `${name}=…`).join("\n")}
           rows={Math.min(8, Math.max(2, needed.length))}
           value={variables}

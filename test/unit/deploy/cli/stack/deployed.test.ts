@@ -56,8 +56,9 @@ test("--deployed prints the exact file, earlier versions and the differences, an
   const first = await project.deployed();
   assert.equal(first.out, text);
   assert.match(first.err, /^Release 1, .* with "stack deploy --prune"\nVariables that were set: TAG\n$/);
-  for (const { fingerprints, source } of project.cluster.fake.view.stackVersions.all())
-    assert.ok(!Buffer.concat([source, fingerprints]).includes("hunter2"));
+  for (const { fingerprints } of project.cluster.fake.view.stackVersions.all())
+    assert.ok(!Buffer.from(fingerprints).includes("hunter2"));
+  assert.ok(!Buffer.from(StoredSource.encode(await sourceOf(project)).finish()).includes("hunter2"));
 
   project.edit({ web: { image: "sick:1" } });
   assert.equal((await project.stackDeploy()).code, 1);

@@ -195,6 +195,8 @@ const AIMED: Readonly<Record<string, (names: Names) => object>> = {
   cancelDeployment: ofStack,
   getStackImages: ofStack,
   getStackVersions: ofStack,
+  getStackVariables: ofStack,
+  setStackVariables: ({ stack }) => ({ stack, change: {}, removes: true, requestId: "request" }),
   listReleases: ofStack,
   exportRelease: ofStack,
   postponeExpiry: ofStack,

@@ -39,6 +39,10 @@ function daemonWith(source: Partial<StoredSource> = {}): RecordingDaemon {
   return daemon;
 }
 
+function contextOf({ control }: RecordingDaemon): StreamContext {
+  return { client: { control: () => Promise.resolve(control) }, signal: new AbortController().signal } as StreamContext;
+}
+
 async function run(daemon: RecordingDaemon, action: Action): Promise<readonly ActionItem[]> {
   const planned = (await daemon.serve(action)).at(-1);
   assert.equal(planned?.type, "plan", JSON.stringify(planned));
@@ -60,7 +64,7 @@ test("the check reports an error's file and line apart from its message", async 
       { name: "../b:7.yml", text: WEB + text },
     ];
     const action = JSON.stringify({ ...deployOf(""), files });
-    return Array.fromAsync(STACK_FILE_STREAMS.stackCheck({} as StreamContext, { action }));
+    return Array.fromAsync(STACK_FILE_STREAMS.stackCheck(contextOf(new RecordingDaemon()), { action }));
   };
   assert.deepEqual(await check(""), []);
   for (const [text, expected, pattern] of cases) {
@@ -158,4 +162,15 @@ test("the dry runs of `up` do not make a rejected deploy count as accepted", asy
     type: "result",
     result: { kind: "rejected", error: { code: "FailedPrecondition", message: "busy" } },
   });
+});
+
+test("the check and the deploy of a pasted file use the stack's stored variables", async () => {
+  const daemon = daemonWith();
+  const stored = { variables: { values: { NAME: "stored" } }, revision: "r1" };
+  Object.assign(daemon.control, { getStackVariables: () => Promise.resolve(stored) });
+  const action = deployOf(`${WEB}    hostname: $NAME\n    env_file: .env\n`);
+  const problems = STACK_FILE_STREAMS.stackCheck(contextOf(daemon), { action: JSON.stringify(action) });
+  assert.deepEqual(await Array.fromAsync(problems), []);
+  await daemon.serve(action);
+  assert.match(JSON.stringify(daemon.requestsOf("deployStack")), /"env":\["NAME=stored"\]/);
 });

@@ -5,6 +5,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, readdirSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
+import { Readable } from "node:stream";
 import type { TestContext } from "node:test";
 import { type ImageVolumes, type Mount } from "../../../../../../proto/gen/specs.ts";
 import { hasEnded } from "../../../../../../proto/model/service/stack.ts";
@@ -114,12 +115,13 @@ export class BoundProject {
     return this.uploads.get((mount?.image ?? mount?.volumeSeed)?.digest ?? "");
   }
 
-  run(words: readonly string[]): Promise<CommandOutcome> {
+  run(words: readonly string[], input = ""): Promise<CommandOutcome> {
     const { cluster, disk, imageVolumes: volumes, uploads } = this;
     cluster.compare = (query) => disk.answer(query);
     return runCommand(words, {
       env: { DOCKER_CONFIG: "/nonexistent", HOME: "/home/ann", PWD: this.dir, ...this.env },
       isRemote: this.isRemote,
+      stdin: Readable.from([Buffer.from(input)]),
       local: {
         resolveImage: () => Promise.resolve({ digest: this.digest, platforms: [], warning: "", volumes }),
         async *storeFiles(messages) {

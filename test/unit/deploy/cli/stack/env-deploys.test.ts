@@ -1,0 +1,120 @@
+// Tests how `up`, `stack deploy`, `down`, `rollback` and previews use a stack's stored variables.
+
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { StackSpec } from "../../../../../proto/gen/stacks.ts";
+import { BoundProject } from "./support/bound-project.ts";
+import { envOf, fails, forgetRenderings, imageOf, secretOf, stored, succeeds } from "./support/stored-variables.ts";
+
+const WEB = { image: "web:${TAG:-1}", environment: { A: "${A}", DEBUG: "${DEBUG:-off}" }, secrets: ["key"] };
+const KEY = "secrets: {key: {environment: KEY}}";
+
+function open(t: TestContext): BoundProject {
+  const project = new BoundProject(t, {}, { ".env": "A=laptop\nKEY=laptop\nDEBUG=on\n" });
+  project.edit({ web: WEB, all: { env_file: ".env" }, bare: { environment: ["A", "DEBUG"] } }, KEY);
+  return project;
+}
+
+for (const command of ["tryUp", "stackDeploy"] as const) {
+  test(`${command} takes the stored variables in place of .env`, async (t) => {
+    const project = open(t);
+    await succeeds(project, "env", "set", "A=hunter2", "KEY=k");
+    project.env = { TAG: "2", KEY: "k" };
+    const { code, err } = await project[command]();
+    assert.equal(code, 0, err);
+    assert.deepEqual(
+      ["shop_web", "shop_all", "shop_bare"].map((name) => envOf(project, name)),
+      [
+        ["A=hunter2", "DEBUG=off"],
+        ["A=hunter2", "KEY=k"],
+        ["A=hunter2", "DEBUG"],
+      ],
+    );
+    assert.deepEqual([imageOf(project), secretOf(project, "shop_key")], ["web:2", "k"]);
+    const named = await project[command]("--env-file", join(project.dir, ".env"));
+    assert.match(named.err, /stores other values for A than/);
+    project.env = { KEY: "letmein" };
+    const exported = await project[command]();
+    assert.match(exported.err, /stores other values for KEY than[^]*env unset -p shop --no-deploy KEY/);
+    assert.doesNotMatch(named.err + exported.err, /hunter2|laptop|letmein/);
+    rmSync(join(project.dir, ".env"));
+    project.env = {};
+    await succeeds(project, "env", "set", "NEW=1");
+    assert.deepEqual([imageOf(project), envOf(project, "shop_all")], ["web:2", ["A=hunter2", "KEY=k", "NEW=1"]]);
+    assert.equal((await project[command]()).code, 0);
+  });
+}
+
+test("variables outlive down, until all are unset", async (t) => {
+  const project = open(t);
+  await succeeds(project, "env", "set", "A=1", "KEY=k");
+  await project.up();
+  rmSync(join(project.dir, ".env"));
+  assert.equal((await project.down("-v")).code, 0);
+  await project.up();
+  assert.deepEqual(envOf(project), ["A=1", "DEBUG=off"]);
+  await assert.rejects(project.cluster.send(StackSpec.create({ name: "shop" })), /this client does not read/);
+  await fails(project, "env", "unset", "--all");
+  await succeeds(project, "env", "unset", "--all", "-y");
+  assert.equal(await stored(project), undefined);
+});
+
+test("a preview copies another stack's variables once, and they expire with it", async (t) => {
+  const project = open(t);
+  const flags = ["--expires", "1h", "--env-from", "staging"];
+  assert.match((await project.tryUp(...flags)).err, /stack staging has no stored variables/);
+  await project.run(["env", "set", "-p", "staging", "A=staging", "KEY=k"]);
+  project.env = { TAG: "1" };
+  await project.up(...flags);
+  await succeeds(project, "env", "set", "A=own");
+  await project.up(...flags);
+  assert.deepEqual(envOf(project), ["A=own", "DEBUG=off"]);
+  assert.equal((await project.run(["stack", "expire", "shop"])).code, 0);
+  assert.deepEqual([await stored(project), await stored(project, "staging")], [undefined, { A: "staging", KEY: "k" }]);
+  await project.up();
+  assert.match((await project.tryUp("--env-from", "staging")).err, /already deployed with other values/);
+});
+
+test("a rollback keeps the current variables but not their images, unless it restores them", async (t) => {
+  const project = open(t);
+  await project.up();
+  project.env = { TAG: "2" };
+  await project.up();
+  await succeeds(project, "env", "set", "A=rotated", "KEY=rotated");
+  await succeeds(project, "env", "unset", "DEBUG");
+  const rotated = { A: "rotated", KEY: "rotated", TAG: "2" };
+  const state = async () => [imageOf(project), envOf(project), secretOf(project, "shop_key"), await stored(project)];
+  await succeeds(project, "rollback", "--to", "1");
+  assert.deepEqual(await state(), ["web:1", ["A=rotated", "DEBUG=off"], "rotated", rotated]);
+  assert.deepEqual(envOf(project, "shop_all"), ["A=rotated", "KEY=rotated", "TAG=2"]);
+  await succeeds(project, "env", "set", "A=again");
+  assert.deepEqual([imageOf(project), envOf(project)], ["web:1", ["A=again", "DEBUG=off"]]);
+  await succeeds(project, "rollback", "--to", "1", "--with-variables");
+  const first = { A: "laptop", DEBUG: "on", KEY: "laptop" };
+  assert.deepEqual(await state(), ["web:1", ["A=laptop", "DEBUG=on"], "laptop", first]);
+});
+
+test("a bad variable is undone with --with-variables, even if no service uses it", async (t) => {
+  const project = new BoundProject(t, { web: { environment: ["A"] } });
+  await succeeds(project, "env", "set", "A=1");
+  await project.up();
+  for (const variable of ["A=bad", "UNUSED=1"]) {
+    await succeeds(project, "env", "set", variable);
+    assert.match(await fails(project, "rollback"), /--with-variables/);
+    await succeeds(project, "rollback", "--with-variables");
+    assert.deepEqual([envOf(project), await stored(project)], [["A=1"], { A: "1" }]);
+  }
+});
+
+test("a release without recorded values brings its old passwords back only on request", async (t) => {
+  const project = open(t);
+  await project.up();
+  forgetRenderings(project);
+  await succeeds(project, "env", "import", join(project.dir, ".env"));
+  await succeeds(project, "env", "set", "A=rotated");
+  assert.match(await fails(project, "rollback"), /cannot get the current variables/);
+  assert.match(await succeeds(project, "rollback", "--with-variables"), /stored variables stay/);
+  assert.deepEqual(envOf(project), ["A=laptop", "DEBUG=on"]);
+});
