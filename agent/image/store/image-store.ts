@@ -22,8 +22,6 @@ import type { Image, ImageProgress, LoadedBackupImage } from "../../../proto/gen
 import type { BackupImage, BackupSource, ExportedImages } from "../../../proto/model/image/backup.ts";
 import type { ImageReference } from "../../../proto/model/image/reference.ts";
 import type { OwnedTag } from "../../../proto/model/users/images.ts";
-import { exportImages } from "../backup/export.ts";
-import { restoreImages } from "../backup/restore.ts";
 import { BuildStore } from "./build-store.ts";
 import { isCrossBuilt } from "../cross-built.ts";
 import { historyOf } from "../history.ts";
@@ -65,7 +63,6 @@ import type { FoundImage, HistoryLine, Pruned, PruneOptions, PullRequest, StoreU
 import { bytesOf, type MakeRoom } from "../transfer/fetch-image.ts";
 import { usageOf } from "../cleanup/usage.ts";
 import { ProjectFileStore } from "./project-files.ts";
-import { removeBuiltImages } from "../cleanup/built-images.ts";
 import type { BuiltImage } from "../../../proto/gen/volume-jobs.ts";
 
 export interface ImageStoreOptions
@@ -333,17 +330,19 @@ export class ImageStore {
   }
 
   /** See ImageExporter. */
-  export<T>(
+  async export<T>(
     images: readonly BackupImage[],
     use: (exported: ExportedImages) => Promise<T>,
     signal: AbortSignal,
   ): Promise<T> {
+    const { exportImages } = await import("../backup/export.ts");
     return exportImages(this.#storage, { images, use }, signal);
   }
 
   /** Loads what `export` laid out. Throws if the catalog cannot be read. */
-  restore(source: BackupSource, signal: AbortSignal): AsyncIterable<LoadedBackupImage> {
-    return restoreImages(
+  async *restore(source: BackupSource, signal: AbortSignal): AsyncIterable<LoadedBackupImage> {
+    const { restoreImages } = await import("../backup/restore.ts");
+    yield* restoreImages(
       { storage: this.#storage, intake: this.#intake, hostPlatform: this.#hostPlatform },
       source,
       signal,
@@ -356,8 +355,9 @@ export class ImageStore {
     return pruneImages({ ...deps, registries: this.#registryCheck() }, options, signal);
   }
 
-  removeBuilt(built: readonly BuiltImage[], signal: AbortSignal): Promise<void> {
+  async removeBuilt(built: readonly BuiltImage[], signal: AbortSignal): Promise<void> {
     const { inUse, named = () => [], needed = () => Promise.resolve([]) } = this.#options;
+    const { removeBuiltImages } = await import("../cleanup/built-images.ts");
     return removeBuiltImages({ inUse, named, needed, storage: this.#storage }, built, signal);
   }
 
