@@ -49,7 +49,8 @@ test("a backup has the release that runs after a rollback, and an image that the
   for (const name of ["web", "disk"]) mkdirSync(path(name));
   writeFileSync(path("passphrase"), "correct horse\n");
   await lab.run("volume", "destination", "add", "disk", ...LOCATION);
-  assert.partialDeepStrictEqual(await deployAs("good", "/httpd"), { code: 0 });
+  for (const user of ["first", "second", "good"])
+    assert.partialDeepStrictEqual(await deployAs(user, "/httpd"), { code: 0 });
   assert.match((await deployAs("bad", "false")).stderr, /roll/);
   await on("m2", ["build", "-t", "tool:1", "-"], "FROM tsswarm/demo:1\nRUN echo tool >/note\n");
   await on("m2", ["image", "push", "--to-nodes", "--node", "w1", "tool:1"]);
@@ -95,7 +96,7 @@ test("a name passes to another manager, and is withdrawn when its own returns", 
   await untilNamed(false);
 });
 
-test("a new manager loads the images, a new worker runs them, and the deployer builds again", async () => {
+test("a new manager loads the images, a new worker runs them and the oldest release, and the deployer builds again", async () => {
   const running = await imageOf("shop_web");
   await Promise.all(lab.lab.nodes.map(({ name }) => lab.powerOff(name)));
   for (const name of ["m1", "w1"]) {
@@ -112,6 +113,8 @@ test("a new manager loads the images, a new worker runs them, and the deployer b
   await on("w1", /swarm join --token .*/.exec(await lab.run("swarm", "join-token", "worker"))?.[0].split(" ") ?? []);
   await lab.untilRunning("shop_web", 1);
   assert.equal(await lab.run("run", "--rm", "--pull", "never", "tool:1", "cat", "/note"), "tool\n");
+  await lab.run("rollback", "shop", "--to", "1", "--yes");
+  assert.match(await lab.run("exec", "shop_web.1", "env"), /^BY=first$/m);
   // Without a service that uses it, only the tag itself says whose it is.
   await lab.run("stack", "rm", "shop");
   await lab.run("load", "--demo");

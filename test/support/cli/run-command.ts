@@ -27,6 +27,8 @@ export interface CommandSetup {
   readonly control?: Partial<Client<typeof ControlService>>;
   /** Handles Docker API requests. If unset, the API is unavailable. */
   readonly engine?: ScriptedApi;
+  /** The calls of each node, by ID, which a command reaches through this daemon. They share its Docker API. */
+  readonly nodes?: Readonly<Record<string, CommandSetup["local"]>>;
   /** The daemon is on another host. */
   readonly isRemote?: boolean;
   readonly input?: string;
@@ -63,6 +65,9 @@ export async function runCommand(words: readonly string[], stage: CommandSetup =
   });
   const context: Context = {
     ...client,
+    ...(stage.nodes && {
+      onNode: (ref) => ({ ...client, local: () => Promise.resolve(stage.nodes?.[ref] as Client<typeof LocalService>) }),
+    }),
     signal,
     takeSignals: () => undefined,
     stdin: stage.stdin ?? Readable.from([stage.input ?? ""]),

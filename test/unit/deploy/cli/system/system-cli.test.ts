@@ -3,6 +3,8 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
+import { unavailable } from "../../../../../proto/base/errors.ts";
+import { Node, NodeStatus_State } from "../../../../../proto/gen/objects.ts";
 import {
   ContainerUsage,
   DiskUsageResponse,
@@ -149,6 +151,64 @@ test("the build cache has no labels: system prune keeps it for label, and clears
     (await runCommand(["system", "prune", "-f", "--filter", filter], { local, engine })).out;
   assert.equal(await prune("label=a"), "Total reclaimed space: 0B\n");
   assert.match(await prune("label!=a"), /^Deleted build cache objects:/);
+});
+
+function onCluster(line: string, input = ""): Promise<CommandOutcome> {
+  const nodes = ["w3", "w2", "w1", "m1"].map((id) => {
+    const state = id === "w2" ? NodeStatus_State.DOWN : NodeStatus_State.READY;
+    return Node.fromPartial({ id, description: { hostname: id }, status: { state } });
+  });
+  const calls = (reclaimedBytes: number): CommandSetup["local"] => ({
+    diskUsage: () => Readable.from(parts),
+    pruneImages: () => Promise.resolve(PruneImagesResponse.create({ reclaimedBytes })),
+  });
+  const lost = (): never => {
+    throw unavailable("the connection was lost");
+  };
+  return runCommand(line.split(" "), {
+    input,
+    local: { info: () => Promise.resolve(InfoResponse.create({ isManager: true })) },
+    control: { listNodes: () => Readable.from([{ nodes }]) },
+    nodes: { m1: calls(1_000), w1: calls(2_000), w3: { diskUsage: lost, pruneImages: lost } },
+    engine: ({ route }) => {
+      assert.doesNotMatch(route, /networks/);
+      return { BuildCache: [], SpaceReclaimed: 0 };
+    },
+  });
+}
+
+const UNREACHED = "Error: no result from node w2: it is down\nError: no result from node w3: the connection was lost\n";
+
+test("df --cluster has a row for each node, and fails if one has no result", async () => {
+  assert.deepEqual(await onCluster("system df --cluster"), {
+    out: `NODE      IMAGES    CONTAINERS   VOLUMES   BUILD CACHE   RECLAIMABLE
+m1        50MB      4kB          4B        0B            12.35MB
+w1        50MB      4kB          4B        0B            12.35MB
+w2        -         -            -         -             -
+w3        -         -            -         -             -
+`,
+    err: UNREACHED,
+    code: 1,
+  });
+  assert.match((await df("--cluster")).err, /remove --node/);
+  assert.match((await df("--cluster", "-v")).err, /--verbose describes one node/);
+});
+
+test("prune --cluster asks first, and prunes the nodes that it reaches", async () => {
+  const refused = await onCluster("system prune --cluster", "n\n");
+  assert.match(refused.err, /^WARNING! This will remove from EVERY NODE/);
+  assert.equal(refused.out, "");
+  assert.deepEqual(await onCluster("system prune --cluster -f"), {
+    out: `NODE      IMAGES    CONTAINERS   VOLUMES   BUILD CACHE
+m1        1kB       0B           0B        0B
+w1        2kB       0B           0B        0B
+w2        -         -            -         -
+w3        -         -            -         -
+Total reclaimed space: 3kB
+`,
+    err: UNREACHED,
+    code: 1,
+  });
 });
 
 test("a prune's --all and its filter are equivalent, and must agree", async () => {
