@@ -2,6 +2,7 @@
 
 import type { Command, Option } from "commander";
 import { EXAMPLES } from "./examples.ts";
+import { TASKS } from "./overview.ts";
 import { commandAliases } from "./short-forms.ts";
 import { nameOf, pathOf, usageOf, visibleCommands, visibleOptions } from "./usage.ts";
 
@@ -10,16 +11,32 @@ const SLACK = 5;
 /** Descriptions are not wrapped if less room than this is left beside the flags. */
 const TEXT_WIDTH_MIN = 24;
 const NAME_WIDTH_MIN = 11;
-/** The top-level commands that are listed first, in this order. */
-const COMMON_COMMANDS = ["swarm", "node", "service", "stack", "up", "why", "exec", "run", "ps", "build", "info", "lab"];
 
 /** Returns the stream's width, or 80 like Docker if it is not a terminal. */
 export function terminalWidth(stream: { readonly columns?: number }): number {
   return stream.columns ?? 80;
 }
 
-/** `width` is the terminal's width in columns. */
+/** `width` is the terminal's width in columns. The program itself gets a short overview. */
 export function helpText(command: Command, width: number): string {
+  if (command.parent !== null) return fullHelpText(command, width);
+  const line = (name: string, summary: string): string => `  ${name.padEnd(NAME_WIDTH_MIN)} ${summary}`;
+  const tasks = TASKS.map(([title, summaries]) =>
+    [`${title}:`, ...Object.entries(summaries).map(([name, summary]) => line(name, summary))].join("\n"),
+  );
+  const more = [
+    "Run 'tsswarm COMMAND --help' for more information on a command.",
+    "Run 'tsswarm help --all' for all commands and the global options.",
+  ];
+  return `${[`Usage:  ${usageOf(command)}`, ...tasks, more.join("\n")].join("\n\n")}\n`;
+}
+
+/** Whether the words are --help and --all, in either order. */
+export function wantsFullHelp(words: readonly string[]): boolean {
+  return words.toSorted().join(" ") === "--all --help";
+}
+
+export function fullHelpText(command: Command, width: number): string {
   const isProgram = command.parent === null;
   const aliases = aliasesOf(command);
   const described = command.registeredArguments.filter(({ description }) => description !== "");
@@ -60,6 +77,8 @@ export function aliasesOf(command: Command): readonly string[] {
 
 /** Returns a command's examples as shell lines, each below a comment. */
 export function exampleLines(command: Command): readonly string[] {
+  // `container logs` takes only containers, unlike its shortcut.
+  if (pathOf(command) === "tsswarm container logs") return [];
   const paths = [pathOf(command), ...aliasesOf(command)].map((path) => path.replace(/^tsswarm( |$)/, ""));
   const examples = paths.map((path) => EXAMPLES[path]).find((found) => found !== undefined) ?? [];
   return examples.flatMap(([description, commandLine]) => ["", `# ${description}`, commandLine]).slice(1);
@@ -68,7 +87,7 @@ export function exampleLines(command: Command): readonly string[] {
 /** Returns the titled groups of a command's subcommands, in display order. */
 export function commandGroups(command: Command): readonly (readonly [title: string, commands: readonly Command[]])[] {
   const all = visibleCommands(command);
-  const commonNames = command.parent === null ? COMMON_COMMANDS : [];
+  const commonNames = command.parent === null ? TASKS.flatMap(([, summaries]) => Object.keys(summaries)) : [];
   const common = commonNames.flatMap((name) => all.filter((each) => each.name() === name));
   const others = Map.groupBy(
     all.filter((each) => !common.includes(each)),

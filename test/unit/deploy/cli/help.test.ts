@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readCommandLine } from "../../../../deploy/cli/command-line.ts";
 import { EXAMPLES } from "../../../../deploy/cli/examples.ts";
-import { helpText } from "../../../../deploy/cli/help.ts";
+import { fullHelpText, helpText, wantsFullHelp } from "../../../../deploy/cli/help.ts";
+import { TASKS } from "../../../../deploy/cli/overview.ts";
 import { TOP_LEVEL_COMMANDS, createProgram } from "../../../../deploy/cli/program.ts";
 import { pathOf } from "../../../../deploy/cli/usage.ts";
 import { loadProgram, usageErrorOf } from "../../../support/cli/cli-program.ts";
@@ -12,8 +13,36 @@ import { commandsOf } from "../../../support/docs/documents.ts";
 
 const program = await loadProgram();
 
-test("the main help lists each command once, common ones first, without loading any", () => {
-  const help = helpText(createProgram(), 80);
+test("the main help fits on a screen, and starts with the everyday commands", () => {
+  const lines = helpText(createProgram(), 80).trimEnd().split("\n");
+  assert.ok(lines.length <= 35, `${lines.length} lines`);
+  assert.deepEqual(
+    lines.filter((line) => line.length > 80),
+    [],
+  );
+  assert.deepEqual(lines.flatMap((line) => /^ {2}(\S+)/.exec(line)?.[1] ?? []).slice(0, 4), [
+    "up",
+    "status",
+    "logs",
+    "rollback",
+  ]);
+  assert.match(lines.at(-1) ?? "", /tsswarm help --all/);
+  assert.deepEqual(
+    [["--all", "--help"], ["--help", "--all"], ["--help"], ["ps", "--all", "--help"]].map(wantsFullHelp),
+    [true, true, false, false],
+  );
+});
+
+test("the main help names only commands that exist", () => {
+  const names = TASKS.flatMap(([, summaries]) => Object.keys(summaries));
+  assert.deepEqual(
+    names.filter((name) => TOP_LEVEL_COMMANDS.every((each) => each.name !== name)),
+    [],
+  );
+});
+
+test("the full help lists each command once, common ones first, without loading any", () => {
+  const help = fullHelpText(createProgram(), 80);
   assert.deepEqual(help.match(/^\S.*:$/gm), [
     "Common Commands:",
     "Management Commands:",
@@ -22,7 +51,7 @@ test("the main help lists each command once, common ones first, without loading 
     "Examples:",
   ]);
   const listed = help.slice(0, help.indexOf("Global Options:")).match(/(?<=^ {2})\S+/gm) ?? [];
-  assert.deepEqual(listed.slice(0, 4), ["swarm", "node", "service", "stack"]);
+  assert.deepEqual(listed.slice(0, 4), ["up", "status", "logs", "rollback"]);
   assert.deepEqual(listed.toSorted(), TOP_LEVEL_COMMANDS.map(({ name }) => name).sort());
 });
 
