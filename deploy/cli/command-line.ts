@@ -5,7 +5,7 @@
 import { type Command, InvalidArgumentError, type Option } from "commander";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { plural } from "../../proto/base/text.ts";
-import { UsageError, endsInCommand, nameOf, pathOf, visibleCommands } from "./usage.ts";
+import { UsageError, endsInCommand, nameOf, pathOf } from "./usage.ts";
 import { invalidFlagText } from "../client/errors.ts";
 
 const STACK = "Compose files are deployed as stacks: `tsswarm stack deploy -c compose.yml NAME`";
@@ -42,8 +42,6 @@ export function readCommandLine(command: Command, words: readonly string[]): Com
   if (name === undefined) return { command, argv: flags, wantsHelp: !flags.includes("--version") };
   const next = command.commands.find((each) => each.name() === name || each.aliases().includes(name));
   if (next === undefined) throw unknownCommand(command, name);
-  // A hidden subcommand is an unsupported Docker command. It prints the same error whatever arguments follow.
-  if (!visibleCommands(command).includes(next)) return { command: next, argv: [...flags, name], wantsHelp };
   const rest = readCommandLine(next, others);
   return { ...rest, argv: [...flags, name, ...rest.argv] };
 }

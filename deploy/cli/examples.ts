@@ -6,8 +6,8 @@ export type Example = readonly [description: string, commandLine: string];
 export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   "": [
     ["Create a cluster on this host", "tsswarm swarm init"],
-    ["Run a service", "tsswarm service create --name web --replicas 3 -p 8080:80 nginx"],
-    ["List the service's tasks", "tsswarm service ps web"],
+    ["Deploy the Compose project in this directory", "tsswarm up"],
+    ["Run a service without a Compose file", "tsswarm service create --name web --replicas 3 -p 8080:80 nginx"],
   ],
   releases: [["Show each release's images", "tsswarm releases --format '{{.Release}} {{.Images}}' shop"]],
   rollback: [
@@ -49,7 +49,6 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   "volume backup": [
     ["Back up a volume now", "tsswarm volume backup data"],
     ["Back it up every night, and keep a week", "tsswarm volume backup data --schedule @daily --keep-daily 7"],
-    ["Back up the cluster's state every night", "tsswarm volume backup --cluster-state --schedule @daily"],
   ],
   "volume move": [
     ["Show what would move, and its size", "tsswarm volume move --plan data w2"],
@@ -141,6 +140,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Keep the old one valid for a day", "tsswarm user rotate --grace 1d ci > ci.context"],
   ],
   "service run": [
+    ["Run a job now, and exit with its result", "tsswarm service run nightly"],
     ["Open a console", "tsswarm service run -it web rails console"],
     ["Inspect the data of a stopped service", "tsswarm service run --with-volumes db ls /var/lib/postgresql"],
   ],
@@ -216,7 +216,8 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   "system df": [["See which node is running out of space", "tsswarm system df --cluster"]],
   "system prune": [["Free space on every node", "tsswarm system prune --cluster"]],
   "system backup": [
-    ["Write an encrypted backup", "tsswarm system backup -o swarm.backup --passphrase-file passphrase.txt"],
+    ["Back up now, to the destination of 'volume destination add'", "tsswarm system backup"],
+    ["Back up every night, and keep a week", "tsswarm system backup --schedule @daily --keep-daily 7"],
   ],
   "system upgrade": [
     ["Upgrade every node", "tsswarm system upgrade tsswarm_NEW_amd64.deb"],
@@ -224,15 +225,20 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Go back", "tsswarm system upgrade --rollback"],
   ],
   "system shutdown": [["Reboot a host that does not use systemd", "tsswarm system shutdown && reboot"]],
-  "system recover": [
-    ["Rebuild a lost cluster on a new host", "tsswarm system recover --from s3://backups/prod --passphrase-file key"],
-    ["Test that while it still runs", "tsswarm system recover --from /mnt/backups --passphrase-file key --rehearse"],
-    ["Continue, and give up a volume that has no backup", "tsswarm system recover --skip cache"],
-  ],
   "system restore": [
-    ["Restore an encrypted backup", "tsswarm system restore --passphrase-file passphrase.txt swarm.backup"],
-    ["Then remove the tasks that differ from it", "tsswarm system restore --apply"],
-    ["List the backups in a repository", "tsswarm system restore --from /mnt/backups --passphrase-file key --list"],
+    [
+      "All managers are lost (if one is left, use 'swarm init --force-new-cluster')",
+      "tsswarm system restore --from s3://backups/prod --passphrase-file key",
+    ],
+    ["Then remove the workers' tasks that differ from the backup", "tsswarm system restore --apply"],
+    [
+      "Every node is lost (for one volume, use 'volume restore')",
+      "tsswarm system restore --rebuild --from s3://backups/prod --passphrase-file key",
+    ],
+    [
+      "Nothing is lost: test the backups on a spare host",
+      "tsswarm system restore --rehearse --from s3://backups/prod --passphrase-file key",
+    ],
   ],
   "lab up": [
     ["Start one manager and two workers on this host", "tsswarm lab up"],
@@ -251,8 +257,15 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Follow a service's events", "tsswarm events --filter service=web"],
     ["Show the last hour's events and exit", "tsswarm events --since 1h --until now"],
   ],
-  exec: [["Open a shell in a service's task, on any node", "tsswarm exec -it web.1 sh"]],
-  cp: [["Copy a file from a service's task, on any node", "tsswarm cp web.1:/tmp/report.csv ."]],
+  logs: [
+    ["Follow the stack of the project in this directory", "tsswarm logs"],
+    ["Search one service of another stack", "tsswarm logs -p staging --since 1h --grep timeout web"],
+  ],
+  exec: [
+    ["Open a shell in a service of the project in this directory", "tsswarm exec -it web sh"],
+    ["Choose the stack and the replica", "tsswarm exec -p staging web.2 env"],
+  ],
+  cp: [["Copy a file from a service, on any node", "tsswarm cp web:/tmp/report.csv ."]],
   "port-forward": [
     ["Reach a database at 127.0.0.1:5432", "tsswarm port-forward shop_db 5432"],
     ["Reach port 80 of one replica at 127.0.0.1:8080", "tsswarm port-forward web.2 8080:80"],

@@ -6,7 +6,8 @@ import { SwarmError, errorText, hasReason, isSwarmError } from "../../proto/base
 import { COMPLETE, type OpenClient, type Target, openClient } from "../client/open.ts";
 import { type Context, failureText, warn } from "./context.ts";
 import { readCommandLine, readFlags } from "./command-line.ts";
-import { helpText, terminalWidth } from "./help.ts";
+import { fullHelpText, helpText, terminalWidth, wantsFullHelp } from "./help.ts";
+import { nameNode } from "./one-node.ts";
 import { TOP_LEVEL_COMMANDS, createProgram } from "./program.ts";
 import { checkArgumentEncoding } from "./text.ts";
 import { UsageError, pathOf } from "./usage.ts";
@@ -94,6 +95,10 @@ function typedWords(words: readonly string[]): readonly string[] {
 
 async function run(words: readonly string[], signal: AbortSignal): Promise<void> {
   checkArgumentEncoding(words);
+  if (wantsFullHelp(words)) {
+    process.stdout.write(fullHelpText(createProgram(), terminalWidth(process.stdout)));
+    return;
+  }
   const isTyping = words[0] === COMPLETE;
   const typed = isTyping ? typedWords(words) : words;
   const program = createProgram(typed[0]);
@@ -121,6 +126,7 @@ async function run(words: readonly string[], signal: AbortSignal): Promise<void>
     const isClusterCheck = path === "tsswarm doctor" && line.argv.includes("--cluster");
     const name = isClusterCheck ? "doctor --cluster" : path.replace(/^tsswarm /, "");
     await prepare(name);
+    await nameNode(context, { name, argv: line.argv });
     await program.parseAsync(line.argv, { from: "user" }).catch(async (error: unknown) => {
       if (!hasReason(error, "role-required")) throw error;
       throw (await import("../../proto/model/users/calls.ts")).namingCommand(error, name);

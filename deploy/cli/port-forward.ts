@@ -3,22 +3,27 @@
 import type { Command } from "commander";
 import { invalid } from "../../proto/base/errors.ts";
 import { type ForwardedPort, forwardPorts } from "../client/operations/task/port-forward.ts";
+import { fullRef } from "../client/queries/names/service.ts";
 import { type Context, inform, print, warn } from "./context.ts";
+import { type StackFlag, addStackFlag } from "./stack/here.ts";
+import { nameRequest } from "./stack/names.ts";
 
 export function addPortForward(command: Command, context: Context): void {
-  command
+  addStackFlag(command)
     .argument("<service|task>", "A service, or a task's ID, unique ID prefix or service.slot")
     .argument(
       "<port...>",
       "[LOCAL:]PORT: a TCP port of the task, after the port on 127.0.0.1 (0 for any) if it differs",
     )
-    .action((ref: string, ports: readonly string[]) =>
-      forwardPorts(context, { ref, ports: ports.map(parsePort) }, (event) => {
+    .action(async (name: string, typed: readonly string[], flags: StackFlag) => {
+      const ports = typed.map(parsePort);
+      const ref = await fullRef(context, nameRequest(context, name, flags));
+      await forwardPorts(context, { ref, ports }, (event) => {
         if (event.kind === "listening") print(context, `Forwarding ${event.address} to port ${event.remote} of ${ref}`);
         else if (event.kind === "reached") inform(context, `Connected to task ${event.task}`);
         else warn(context, event.message);
-      }),
-    );
+      });
+    });
 }
 
 function parsePort(text: string): ForwardedPort {

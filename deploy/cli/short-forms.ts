@@ -4,7 +4,13 @@ import type { ShortForm } from "./command-types.ts";
 import { CONTAINER_COMMANDS } from "./container/commands.ts";
 
 export const SHORT_FORMS: readonly ShortForm[] = [
-  ...CONTAINER_COMMANDS.filter(({ name }) => name !== "diff"),
+  ...CONTAINER_COMMANDS.filter(({ name }) => name !== "diff" && name !== "logs"),
+  {
+    name: "logs",
+    is: ["container logs"],
+    description: "Show the logs of a stack, service, task or container",
+    load: async () => (await import("./logs.ts")).addLogs,
+  },
   {
     name: "diff",
     is: ["container diff"],

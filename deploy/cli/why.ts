@@ -10,17 +10,21 @@ import { taskName } from "../../proto/model/task/name.ts";
 import { taskJson } from "../docker/json/objects.ts";
 import type { Json } from "../docker/json/value.ts";
 import { portConflictWarnings } from "../client/operations/service/port-conflicts.ts";
+import { fullRef } from "../client/queries/names/service.ts";
 import { type Context, print, warn } from "./context.ts";
+import { type StackFlag, addStackFlag } from "./stack/here.ts";
+import { nameRequest } from "./stack/names.ts";
 import { table } from "../client/describe/table.ts";
 
 export function addWhy(command: Command, context: Context): void {
-  command
+  addStackFlag(command)
     .description("Explain where a task or service runs, or why it does not")
     .option("--format <format>", "Format output: 'table' or 'json'", "table")
     .argument("<task|service>")
-    .action(async (ref: string, { format }: { readonly format: string }) => {
+    .action(async (name: string, { format, ...flags }: StackFlag & { readonly format: string }) => {
       if (format !== "table" && format !== "json")
         throw invalid(`invalid --format "${format}": it must be table or json`);
+      const ref = await fullRef(context, { ...nameRequest(context, name, flags), trustsProject: true });
       const control = await context.control();
       const answer = await control.why({ ref }, { signal: context.signal });
       if (format === "json") print(context, JSON.stringify(whyJson(answer), null, 4));

@@ -1,4 +1,4 @@
-// Definitions for `system recover`, shared by managers and the CLI.
+// Definitions for `system restore --rebuild`, shared by managers and the CLI.
 
 import { preconditionError } from "../base/errors.ts";
 import { type WarningText, asWarning } from "../base/warning.ts";
@@ -48,7 +48,7 @@ export function recoveryWarnings(view: View): readonly WarningText[] {
       ? [
           asWarning(
             "recovery-progress",
-            'some volumes are not recovered yet; "tsswarm system recover" shows what they wait for',
+            'some volumes are not recovered yet; "tsswarm system restore --rebuild" shows what they wait for',
           ),
         ]
       : []),

@@ -13,6 +13,7 @@ import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { ApiClient } from "../support/servers/api-client.ts";
 import { untilPasses } from "../support/time/until-passes.ts";
 import { bound } from "./support/timeouts.ts";
@@ -42,6 +43,33 @@ test("exec runs in a task on any node and exits with the command's status", asyn
   const flags = ["--user", "nobody", "--workdir", "/tmp", "--env", "SIZE=big"];
   const ran = await lab.tsswarm("m1", ["exec", ...flags, "box.1", "sh", "-c", "id -un; pwd; echo $SIZE"]);
   assert.equal(ran.stdout, "nobody\n/tmp\nbig\n", ran.stderr);
+});
+
+test("exec, cp and logs take a service's name", async () => {
+  await lab.create("app_db", ...QUICK, "--label", `${STACK_LABEL}=app`, DEMO, "sh", "-c", "echo ready; sleep 1000");
+  await lab.untilRunning("app_db", 1);
+  await lab.run("exec", "app_db", "sh", "-c", "echo inside >/tmp/note");
+  assert.match(await lab.run("cp", "-p", "app", "db:/tmp/note", "-"), /inside/);
+  assert.match(await lab.run("logs", "app_db"), /^app_db\.1@\w+ +\| ready$/m);
+  assert.match(await lab.run("logs", "-p", "app"), /^db\.1@\w+ +\| ready$/m);
+  await lab.remove("app_db");
+});
+
+test("running a scheduled job now gives its output and exit code", async () => {
+  const job = ["--mode", "replicated-job", "--schedule", "@yearly", "--restart-condition", "none"];
+  await lab.run("service", "create", "--name", "nightly", ...job, DEMO, "sh", "-c", "echo report; exit 3");
+  const forced = await lab.tsswarm("m1", ["service", "update", "--force", "nightly"]);
+  assert.deepEqual([forced.code, forced.stdout.endsWith("\nreport\n")], [3, true], forced.stdout + forced.stderr);
+  const ran = await lab.tsswarm("m1", ["service", "run", "nightly"]);
+  assert.deepEqual([ran.code, ran.stdout], [3, "report\n"], ran.stderr);
+  assert.match(ran.stderr, /task nightly\.1: task: non-zero exit \(3\)/);
+  await lab.remove("nightly");
+});
+
+test("with --node, a list of one node's objects names it on stderr", async () => {
+  const { code, stderr, stdout } = await lab.tsswarm("m1", ["--node", "w1", "volume", "ls", "-q"]);
+  assert.deepEqual([code, stdout, stderr], [0, "", "Only on node w1. For the cluster: tsswarm volume ls --cluster\n"]);
+  assert.equal((await lab.tsswarm("m1", ["volume", "ls"])).stderr, "");
 });
 
 test("exec reports failures with the shell's conventional exit statuses", async () => {

@@ -157,7 +157,7 @@ test("a failed deploy fails the CI job and raises an alert", async () => {
 
 test("the volume and the cluster's state have backups and schedules", async () => {
   await followThrough("Back up, and test a restore");
-  assert.match(await run("m1", "tsswarm volume backups --cluster-state --quiet"), /^\w+\n/);
+  assert.match(await run("m1", "tsswarm system backup --list --quiet"), /^\w+\n/);
   assert.equal((await run("m1", "tsswarm volume backups --schedules")).match(/@yearly/g)?.length, 2);
   assert.match(await run("m1", "tsswarm volume backups --tests"), /shop_data .*@weekly/);
 });

@@ -34,7 +34,7 @@ const safe = `${lab.scratch}/safe`;
 
 /** The commands under each heading of the preparation and the steps, in order. */
 const steps = new Map(
-  (GUIDE.match(/^### Prepare\n.*?(?=^##)|^## Recover step by step\n.*?(?=^## )/gms) ?? [])
+  (GUIDE.match(/^## Back up the cluster\n.*?(?=^##)|^## Recover step by step\n.*?(?=^## )/gms) ?? [])
     .join("")
     .split(/^### /m)
     .map((part) => [part.split("\n")[0], part.match(/^ {4}(?:.*\\\n)*.*$/gm) ?? []] as const)
@@ -99,7 +99,7 @@ test("cluster, stack and database are rebuilt after every node was destroyed", a
     await ledger.stop();
   }
 
-  assert.match(await follow("Prepare"), /no images other than tsswarm\/demo:1@sha256:\w{64}, which/);
+  assert.match(await follow("## Back up the cluster"), /no images other than tsswarm\/demo:1@sha256:\w{64}, which/);
   await lab.replaceHosts(["m1", "w1"]);
 
   const restored = await follow("Restore the cluster's state");

@@ -21,7 +21,7 @@ export const CONTAINER_COMMANDS: readonly ShortForm[] = [
   ),
   subcommand(
     "cp",
-    "Copy files between the host and a container, or a task on any node",
+    "Copy files between this host and a service, task or container",
     async () => (await import("./copy/cp.ts")).addCp,
   ),
   subcommand("create", "Create a container", async () => (await import("./create.ts")).addCreate),
@@ -32,7 +32,7 @@ export const CONTAINER_COMMANDS: readonly ShortForm[] = [
   ),
   subcommand(
     "exec",
-    "Execute a command in a container, or in a task on any node",
+    "Execute a command in a service, task or container",
     async () => (await import("../exec/exec.ts")).addExec,
   ),
   subcommand(

@@ -1,18 +1,21 @@
-// `tsswarm exec`: resolves the target to a local container or a task on any node, and runs a command in it.
+// `tsswarm exec`: runs a command in a task on any node, or in a local container.
 
 import type { Command } from "commander";
-import { SwarmError, isSwarmError, unavailable } from "../../../proto/base/errors.ts";
+import { unavailable } from "../../../proto/base/errors.ts";
+import { taskName } from "../../../proto/model/task/name.ts";
+import { findTarget, runningTasks } from "../../client/queries/names/target.ts";
 import { addDetachKeys } from "../container/attach.ts";
 import { runSession } from "../container/session.ts";
-import type { Context } from "../context.ts";
+import { type Context, inform } from "../context.ts";
 import { collect, variablesOf } from "../options.ts";
+import { type StackFlag, addStackFlag } from "../stack/here.ts";
+import { nameRequest } from "../stack/names.ts";
 import { checkTerminal, consoleSize } from "../terminal.ts";
 import { execInTask } from "./in-task.ts";
 import type { ExecFlags, ExecRequest } from "./request.ts";
-import { SHORT_ID } from "../../client/describe/table.ts";
 
 export function addExec(command: Command, context: Context): void {
-  addDetachKeys(command)
+  addStackFlag(addDetachKeys(command))
     .option("-d, --detach", "Run the command in the background")
     .option("-i, --interactive", "Keep STDIN open even if not attached")
     .option("-t, --tty", "Allocate a pseudo-TTY")
@@ -21,41 +24,22 @@ export function addExec(command: Command, context: Context): void {
     .option("--privileged", "Grant the command all capabilities")
     .option("-u, --user <user>", 'Username or UID (format: "<name|uid>[:<group|gid>]")')
     .option("-w, --workdir <dir>", "Working directory inside the container")
-    .argument("<container|task>", "A container on this node, or a task's ID, unique ID prefix or service.slot")
+    .argument("<service|task|container>", "A service, a task such as web.2, or a container on this node")
     .argument("<command>")
     .argument("[arg...]")
-    .action(async (ref: string, program: string, args: readonly string[], flags: ExecFlags) => {
+    .action(async (ref: string, program: string, args: readonly string[], flags: ExecFlags & StackFlag) => {
       checkTerminal(context, { tty: flags.tty === true, stdin: flags.interactive === true && flags.detach !== true });
-      const { id, exec } = await resolveTarget(context, ref);
-      await exec(context, { id, argv: [program, ...args], flags });
+      const prefersContainer = command.parent?.name() === "container";
+      const target = await findTarget(context, { ...nameRequest(context, ref, flags), prefersContainer });
+      const request = { argv: [program, ...args], flags };
+      if (target.kind === "container") return execInContainer(context, { ...request, id: target.container.Id });
+      if (target.kind === "task") return execInTask(context, { ...request, id: target.id });
+      const [task, ...others] = await runningTasks(context, target.service);
+      // A script gets only the command's own output.
+      if (others.length > 0 && context.stderr.isTTY === true)
+        inform(context, `Using ${taskName(task)}, one of several running tasks`);
+      return execInTask(context, { ...request, id: task.id });
     });
-}
-
-async function resolveTarget(
-  context: Context,
-  ref: string,
-): Promise<{ readonly id: string; readonly exec: typeof execInTask }> {
-  // An unreachable daemon is reported by the call below.
-  const found = (await context.isLimitedUser())
-    ? undefined
-    : await context
-        .containers()
-        .then((containers) => containers.inspect(ref))
-        .catch(() => undefined);
-  const container = found && { id: found.Id, exec: execInContainer };
-  if (container !== undefined && (found?.Name === `/${ref}` || ref.length >= SHORT_ID)) return container;
-  try {
-    const { id } = await (await context.control()).getTask({ ref }, { signal: context.signal });
-    return { id, exec: execInTask };
-  } catch (error) {
-    if (container !== undefined && isSwarmError(error)) return container;
-    if (!isSwarmError(error, "FailedPrecondition")) throw error;
-    throw new SwarmError(
-      "NotFound",
-      `No such container: ${ref}\nLooking up tasks requires a manager: ${error.message}`,
-      error,
-    );
-  }
 }
 
 /** Runs a command in a container on this node. */

@@ -1,12 +1,13 @@
-// `tsswarm service logs`: prints the log lines of all tasks, each prefixed with its task and node.
+// Prints the log lines of the tasks of a service or stack, each prefixed with its task and node.
 
 import { parseTimestamp } from "../../../proto/base/timestamp.ts";
 import { printLogTimestamp } from "../../../proto/base/log-timestamp.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { asWarning, labeled } from "../../../proto/base/warning.ts";
-import type { LogsMessage, TaskLogAttributes, TaskLogLine } from "../../../proto/gen/control.ts";
+import type { Filter, LogsMessage, LogsRequest, TaskLogAttributes, TaskLogLine } from "../../../proto/gen/control.ts";
 import { normalizeNode } from "../../../proto/model/objects.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
@@ -14,6 +15,7 @@ import { parseIntegerFlag } from "../options.ts";
 import { type JoinedLine, JoinedLines } from "../../docker/json/swarm/joined-lines.ts";
 import { SHORT_ID } from "../../client/describe/table.ts";
 import { type LogQuery, type LogsTarget, searchLogs } from "../../client/queries/log-search.ts";
+import { loggingServices, stackLogs } from "../../client/queries/stack-logs.ts";
 import { displayWidth, padToWidth } from "../../client/describe/width.ts";
 
 export interface LogsFlags {
@@ -32,23 +34,61 @@ export interface LogsFlags {
 
 const TAIL_MAX = 1_000_000;
 
+type Labeller = (line: TaskLogLine) => Promise<string>;
+
 export async function showLogs(context: Context, ref: string, flags: LogsFlags): Promise<void> {
-  const { signal } = context;
+  const { query, ...selection } = selectionOf(context, flags);
   const control = await context.control();
   const target = await targetOf(context, ref);
-  const labels = await labeller(context, { flags, target });
+  const { serviceRef, taskRefs } = target;
+  const filter = serviceRef === "" ? { key: "id", values: [...taskRefs] } : { key: "service", values: [serviceRef] };
+  const messages =
+    query === undefined
+      ? control.logs({ ...target, ...selection, stdout: true, stderr: true }, { signal: context.signal })
+      : search(context, { ...query, targets: [target] }, selection.tail);
+  try {
+    await printLogs(context, messages, { flags, labels: await labeller(context, { flags, filter }) });
+  } catch (error) {
+    if (!isSwarmError(error, "NotFound")) throw error;
+    throw new SwarmError("NotFound", `no such task or service: ${ref}`, { cause: error });
+  }
+}
+
+/** Tasks are labelled without the stack's name. */
+export async function showStackLogs(context: Context, stack: string, flags: LogsFlags): Promise<void> {
+  const { query, ...selection } = selectionOf(context, flags);
+  const targets = async (): Promise<readonly LogsTarget[]> =>
+    (await loggingServices(context, stack)).map((serviceRef) => ({ serviceRef, taskRefs: [] }));
+  const messages =
+    query === undefined
+      ? stackLogs(context, { ...selection, stack })
+      : search(context, { ...query, targets: await targets() }, selection.tail);
+  const filter = { key: "label", values: [`${STACK_LABEL}=${stack}`] };
+  await printLogs(context, messages, { flags, labels: await labeller(context, { flags, filter, omit: `${stack}_` }) });
+}
+
+/** `query` is set for a search. */
+function selectionOf(
+  context: Context,
+  flags: LogsFlags,
+): Pick<LogsRequest, "follow" | "sinceMs" | "tail"> & { readonly query: Omit<LogQuery, "targets"> | undefined } {
+  const { details = false, follow = false, grep, until } = flags;
   const tail =
     flags.tail === "all" ? undefined : parseIntegerFlag(flags.tail, { flag: "--tail", min: 0, max: TAIL_MAX });
   const timeOf = (name: "since" | "until"): number =>
     flags[name] === undefined ? 0 : parseTimestamp(flags[name], { name, nowMs: context.now() });
   const sinceMs = timeOf("since");
-  const messages =
-    flags.grep === undefined && flags.until === undefined
-      ? control.logs(
-          { ...target, follow: flags.follow === true, tail, sinceMs, stdout: true, stderr: true },
-          { signal },
-        )
-      : search(context, { targets: [target], text: flags.grep ?? "", sinceMs, untilMs: timeOf("until") }, tail);
+  const query = (grep ?? until) === undefined ? undefined : { text: grep ?? "", sinceMs, untilMs: timeOf("until") };
+  if (query !== undefined && (follow || details))
+    throw invalid("--grep and --until search stored lines, and cannot be combined with --follow or --details");
+  return { follow, sinceMs, tail, query };
+}
+
+async function printLogs(
+  context: Context,
+  messages: AsyncIterable<LogsMessage>,
+  { flags, labels }: { readonly flags: LogsFlags; readonly labels: Labeller },
+): Promise<void> {
   const joined = new JoinedLines();
   const details = new Map<string, string>();
   const show = async (line: JoinedLine): Promise<void> =>
@@ -63,9 +103,6 @@ export async function showLogs(context: Context, ref: string, flags: LogsFlags):
         if (line !== undefined) await show(line);
       }
     }
-  } catch (error) {
-    if (!isSwarmError(error, "NotFound")) throw error;
-    throw new SwarmError("NotFound", `no such task or service: ${ref}`, { cause: error });
   } finally {
     for (const line of joined.rest()) await show(line);
   }
@@ -120,17 +157,15 @@ async function targetOf(context: Context, ref: string): Promise<LogsTarget> {
  */
 async function labeller(
   context: Context,
-  { flags, target }: { readonly flags: LogsFlags; readonly target: LogsTarget },
-): Promise<(line: TaskLogLine) => Promise<string>> {
+  { filter, flags, omit = "" }: { readonly flags: LogsFlags; readonly filter: Filter; readonly omit?: string },
+): Promise<Labeller> {
   if (flags.raw === true) return () => Promise.resolve("");
   const { signal } = context;
   const control = await context.control();
   const taskNames = new Map<string, string>();
   const hostnames = new Map<string, string>();
-  const { serviceRef, taskRefs } = target;
-  const filters = [serviceRef === "" ? { key: "id", values: [...taskRefs] } : { key: "service", values: [serviceRef] }];
   const check = async (): Promise<void> => {
-    const { tasks } = await collectPages(control.listTasks({ filters }, { signal }));
+    const { tasks } = await collectPages(control.listTasks({ filters: [filter] }, { signal }));
     const { nodes } = await collectPages(control.listNodes({ filters: [] }, { signal }));
     for (const task of tasks) taskNames.set(task.id, taskName(task));
     for (const node of nodes.map(normalizeNode)) hostnames.set(node.id, node.description.hostname);
@@ -148,7 +183,7 @@ async function labeller(
     }
     const id = flags.trunc ? taskId.slice(0, SHORT_ID) : taskId;
     const found = flags.resolve ? taskNames.get(taskId) : undefined;
-    const name = found === undefined || found === taskId ? id : found;
+    const name = found === undefined || found === taskId ? id : found.slice(found.startsWith(omit) ? omit.length : 0);
     const task = flags.taskIds && name !== id ? `${name}.${id}` : name;
     const label = `${task}@${flags.resolve ? (hostnames.get(nodeId) ?? nodeId) : nodeId}`;
     width = Math.max(width, displayWidth(label));

@@ -1,18 +1,28 @@
-// `tsswarm service run`: connects the terminal and its signals to a one-off command.
+// `tsswarm service run`: runs a job now, or connects the terminal and its signals to a one-off command.
 
 import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { signalNumber } from "../../../proto/base/signals.ts";
-import { RUN_FAILED } from "../../../proto/model/service/one-off.ts";
+import type { NormalizedService } from "../../../proto/model/objects.ts";
+import { isJob } from "../../../proto/model/service/mode.ts";
+import { RUN_FAILED, isOneOff } from "../../../proto/model/service/one-off.ts";
 import { splitWords } from "../../../proto/parse/words.ts";
 import { ResumableStream } from "../../../proto/rpc/resumable-stream.ts";
+import { currentService } from "../../client/operations/service/change.ts";
 import { type RunRequest, runCommand } from "../../client/operations/service/run.ts";
+import { runJob } from "../../client/operations/service/update.ts";
+import { fullRef } from "../../client/queries/names/service.ts";
 import { type Context, failureText, inform, warn, writeAll } from "../context.ts";
 import { feedInput } from "../exec/in-task.ts";
 import type { ExecFlags } from "../exec/request.ts";
 import { variablesOf } from "../options.ts";
+import type { StackFlag } from "../stack/here.ts";
+import { nameRequest } from "../stack/names.ts";
 import { checkTerminal, terminalSize } from "../terminal.ts";
+import { withRunResult } from "./job-run.ts";
 
-export interface RunFlags extends Pick<ExecFlags, "env" | "envFile" | "interactive" | "tty" | "user" | "workdir"> {
+export interface RunFlags
+  extends StackFlag, Pick<ExecFlags, "env" | "envFile" | "interactive" | "tty" | "user" | "workdir"> {
+  readonly detach?: boolean;
   readonly entrypoint?: string;
   readonly withVolumes?: boolean;
 }
@@ -26,7 +36,36 @@ interface RunArguments {
 /** A process with PID 1 ignores signals that it does not handle, so its task is stopped after this time. */
 const INTERRUPT_MS = 3_000;
 
-export async function runInService(context: Context, given: RunArguments): Promise<void> {
+export async function runInService(context: Context, { args, flags, ref: name }: RunArguments): Promise<void> {
+  const { detach = false, projectName: _stack, ...overrides } = flags;
+  let service: NormalizedService;
+  try {
+    service = await currentService(context, await fullRef(context, nameRequest(context, name, flags)));
+  } catch (error) {
+    if (!isSwarmError(error) || context.signal.aborted) throw error;
+    inform(context, `tsswarm: ${failureText(error)}`);
+    return context.exit(RUN_FAILED);
+  }
+  if (isJob(service.spec) && !isOneOff(service.spec) && args.length + Object.keys(overrides).length === 0)
+    return runJobNow(context, service, detach);
+  if (detach) throw invalid("--detach is only for running a job as it is, without a command or other options");
+  return runOneOff(context, { args, flags, ref: service.id });
+}
+
+/** Only the job's output goes to stdout. */
+function runJobNow(context: Context, job: NormalizedService, detach: boolean): Promise<void> {
+  const { name } = job.spec;
+  return withRunResult(context, { name, detach, tail: "all" }, async (options) => {
+    await runJob(context, { ...options, job }, (event) => {
+      if (event.kind === "warning") warn(context, event.message);
+      else if (event.kind === "converging")
+        inform(context, `Running job ${name}. Its output follows when it has ended, and Ctrl-C does not stop it.`);
+    });
+    return true;
+  });
+}
+
+async function runOneOff(context: Context, given: RunArguments): Promise<void> {
   const request = requestOf(context, given);
   checkTerminal(context, request);
   const stream = new ResumableStream();

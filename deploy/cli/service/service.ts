@@ -19,6 +19,7 @@ import { type Context, inform, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collect, filterOption, filtersOf, showValuesOption } from "../options.ts";
 import { forEachRef } from "../refs.ts";
+import { addStackFlag } from "../stack/here.ts";
 import { addStats } from "../stats/flags.ts";
 import { runCreate } from "./create.ts";
 import type { FlagValues } from "./flags/types.ts";
@@ -63,7 +64,7 @@ export function addService(command: Command, context: Context, words?: readonly 
     .description("Update a service")
     .option("--image <string>", "Service image tag")
     .option("--args <command>", "Service command args")
-    .option("--force", "Force update even if no changes require it")
+    .option("--force", "Force update even if no changes require it, or run a job now")
     .option("--plan", PLAN_HELP)
     .addOption(showValuesOption())
     .option("--rollback", "Rollback to previous specification")
@@ -149,9 +150,9 @@ export function addService(command: Command, context: Context, words?: readonly 
       scaleServices(context, pairs, options),
     );
 
-  command
-    .command("run")
-    .description("Run a one-off command with a service's image, environment, secrets and networks")
+  addStackFlag(command.command("run"))
+    .description("Run a job now, or a one-off command with a service's image, settings and secrets")
+    .option("-d, --detach", "Start a job's run without waiting for its result")
     .option("-i, --interactive", "Keep STDIN open")
     .option("-t, --tty", "Allocate a pseudo-TTY")
     .option("-e, --env <variable>", "Set environment variables", collect)

@@ -3,6 +3,7 @@
 import { invalid } from "../../../proto/base/errors.ts";
 import { CONTAINER } from "../../../proto/fields/container.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { isJob } from "../../../proto/model/service/mode.ts";
 import { splitWords } from "../../../proto/parse/words.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import { type UpdateRequest, planUpdateService, updateService } from "../../client/operations/service/update.ts";
@@ -15,12 +16,16 @@ import { withSupportedLogs } from "./flags/container.ts";
 import { withNetworkIds } from "./flags/network.ts";
 import { applyFlags } from "./flags/flags.ts";
 import { applyListFlags, missingRemovals } from "./flags/list-flags.ts";
+import { withRunResult } from "./job-run.ts";
 import { changeOptions } from "./options.ts";
 import { printPlan } from "./plan.ts";
 import { showProgress } from "./progress.ts";
 
 /** The flags that may be combined with --rollback, because they do not change the spec. */
 const WITH_ROLLBACK: readonly string[] = ["rollback", "detach", "quiet", "yes"];
+
+/** How much of its log a forced run of a job shows. */
+const RUN_LINES = "20";
 
 /** Applies the flags to the spec, except --image and --force. Pure. Throws InvalidArgument. */
 export function updatedSpec(
@@ -54,10 +59,19 @@ export async function runUpdate(context: Context, ref: string, requested: FlagVa
       return spec;
     },
   };
-  await showProgress(context, { ref, quiet: quiet === true }, async (onProgress) => {
-    if (plan === true) printPlan(context, await planUpdateService(context, request, onProgress));
-    else if (rollback === true) await rollbackService(context, request, onProgress);
-    else await updateService(context, request, onProgress);
+  const display = { name: ref, detach: request.detach === true, tail: RUN_LINES, quiet: quiet === true };
+  await withRunResult(context, display, async (runOptions) => {
+    let startsRun = false;
+    await showProgress(context, { ref, quiet: quiet === true }, async (onProgress) => {
+      if (plan === true) printPlan(context, await planUpdateService(context, request, onProgress));
+      else if (rollback === true) await rollbackService(context, request, onProgress);
+      else
+        await updateService(context, { ...request, ...runOptions }, (event) => {
+          if (event.kind === "accepted") startsRun = force === true && isJob(event.service.spec);
+          onProgress(event);
+        });
+    });
+    return startsRun;
   });
   if (plan === true && request.trafficCanary !== undefined)
     print(context, "These are the tasks during the canary. If it is promoted, the others are replaced too.");

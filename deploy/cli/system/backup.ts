@@ -1,11 +1,14 @@
-// `tsswarm system backup`: writes the cluster's state to a file.
+// `tsswarm system backup`: backs up the cluster's state to a destination, now or on a schedule, or writes it to a file.
 
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
 import { printBytes } from "../../../proto/base/units.ts";
 import { labeled, reworded } from "../../../proto/base/warning.ts";
 import type { BackupChunk } from "../../../proto/gen/local.ts";
 import { type Context, print, warn } from "../context.ts";
+import { type BackupOptions, backUp } from "../volume/backups/backup.ts";
+import { addBackupFlags } from "../volume/backups/flags.ts";
+import { listBackups } from "../volume/backups/list.ts";
 import { pipeBackup, writeBackup } from "./backup-file.ts";
 import { readPassphrase } from "./passphrase.ts";
 
@@ -14,13 +17,35 @@ interface BackupFlags {
   readonly passphraseFile?: string | undefined;
 }
 
+interface Options extends BackupOptions, Partial<BackupFlags> {
+  readonly list?: boolean;
+}
+
 export function addBackup(command: Command, context: Context): void {
+  const forDestinations = addBackupFlags(command).options.map((option) => option.attributeName());
   command
-    .description("Back up the state of a running cluster (run on a manager)")
-    .requiredOption("-o, --output <file>", "New file to write, or - for STDOUT")
-    .option("--passphrase-file <file>", "Encrypt with the passphrase in this file, or - for STDIN (required)")
-    .action(async (flags: BackupFlags) => {
-      if (!(await backupAction(context, flags)()).isComplete) context.exit(1);
+    .description("Back up the cluster's state and images, now or on a schedule")
+    .addOption(
+      new Option("--list", "List the backups of the cluster's state").conflicts(
+        forDestinations.filter((name) => name !== "to" && name !== "quiet"),
+      ),
+    )
+    .addOption(
+      new Option(
+        "-o, --output <file>",
+        "Instead of using a destination, write the state without images to a new file, or - for STDOUT",
+      ).conflicts([...forDestinations, "list"]),
+    )
+    .option("--passphrase-file <file>", "With --output, encrypt with the passphrase in this file, or - for STDIN")
+    .action(async ({ list, output, passphraseFile, ...options }: Options) => {
+      if (output !== undefined) {
+        if (!(await backupAction(context, { output, passphraseFile })()).isComplete) context.exit(1);
+      } else if (passphraseFile !== undefined)
+        throw invalid("--passphrase-file needs --output, because a destination has its own passphrase");
+      else if (list === true) {
+        const { quiet = false, to: from = "" } = options;
+        await listBackups(context, undefined, { clusterState: true, from, quiet, trunc: true });
+      } else await backUp(context, undefined, { ...options, clusterState: true });
     });
 }
 

@@ -1,4 +1,4 @@
-// The flag --from of `system restore` and `system recover`: reads a repository's settings, and lists its backups.
+// The flag --from of `system restore`: reads a repository's settings, and lists its backups.
 
 import { invalid } from "../../../proto/base/errors.ts";
 import { printUtc } from "../../../proto/base/timestamp.ts";

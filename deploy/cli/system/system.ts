@@ -10,7 +10,6 @@ import { addBackup } from "./backup.ts";
 import { addRestore } from "./restore.ts";
 import { addShutdown } from "./shutdown.ts";
 import { addUpgrade } from "./upgrade.ts";
-import { addRecover } from "./recover/command.ts";
 
 export function addSystem(command: Command, context: Context): void {
   addDf(command.command("df"), context);
@@ -18,7 +17,7 @@ export function addSystem(command: Command, context: Context): void {
   addSystemPrune(command.command("prune"), context);
   addBackup(command.command("backup"), context);
   addRestore(command.command("restore"), context);
-  addRecover(command.command("recover"), context);
+  addRestore(command.command("recover", { hidden: true }), context);
   addUpgrade(command.command("upgrade"), context);
   addDialStdio(command.command("dial-stdio"), context);
   addShutdown(command.command("shutdown"), context);

@@ -14,7 +14,7 @@ export const LOCAL_PERMISSIONS: Permissions<LocalService> = {
   readAudit: ["admin", "audit", "events"],
   createDashboardLink: "view",
   backup: ["admin", "system backup", "backups"],
-  recoverCluster: ["admin", "system recover", "cluster"],
+  recoverCluster: ["admin", "system restore", "cluster"],
   restoreCluster: ["admin", "system restore", "cluster"],
   listRepository: ["admin", "system restore", "cluster"],
   fetchClusterState: ["admin", "system restore", "cluster"],

@@ -69,7 +69,12 @@ export function localHandlers(
     version: () => Promise.resolve(versionResponse()),
     info: ({ nodeIdOnly }) =>
       nodeIdOnly === true && node.membership !== undefined
-        ? Promise.resolve(InfoResponse.create({ nodeId: node.membership.identity.info.nodeId }))
+        ? Promise.resolve(
+            InfoResponse.create({
+              nodeId: node.membership.identity.info.nodeId,
+              description: { hostname: hostname() },
+            }),
+          )
         : node.info(),
     swarmInit: async (request, { caller, signal }) => {
       if (request.forceNewCluster) requireOwnConnection(caller, "swarm init --force-new-cluster");

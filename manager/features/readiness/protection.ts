@@ -19,7 +19,7 @@ export function* backupRisks(view: ReadTx, now: UnixMs): Generator<Risk> {
   if (!ofCluster.some(({ dueAtMs }) => dueAtMs > 0))
     yield unprotected("no-state-backup", {
       detail: `the cluster's state has no backup${ofCluster.length > 0 ? " schedule" : " in a destination"}`,
-      remedy: backupRemedy(view, "--cluster-state"),
+      remedy: backupRemedy(view, "system backup"),
     });
   else if (destinations.every(({ checkedAtMs = 0 }) => checkedAtMs === 0))
     yield unprotected("untested-state-backup", {
@@ -33,7 +33,7 @@ export function* backupRisks(view: ReadTx, now: UnixMs): Generator<Risk> {
     if (status === "no backup" || status === "not scheduled")
       yield unprotected(`no-backup/${volume}`, {
         detail: `volume ${volume} has no backup${status === "no backup" ? "" : " schedule"}`,
-        remedy: backupRemedy(view, volume),
+        remedy: backupRemedy(view, `volume backup ${volume}`),
       });
     if (status === "not tested")
       yield unprotected(`untested-backup/${volume}`, {
@@ -93,9 +93,9 @@ export function* accessRisks(view: ReadTx): Generator<Risk> {
     });
 }
 
-function backupRemedy(view: ReadTx, subject: string): string {
+function backupRemedy(view: ReadTx, backup: string): string {
   const destinations = view.backupDestinations.count();
-  const command = `tsswarm volume backup ${subject}${destinations > 1 ? " --to NAME" : ""}`;
+  const command = `tsswarm ${backup}${destinations > 1 ? " --to NAME" : ""}`;
   const first = destinations === 0 ? 'set up "tsswarm volume destination add", then ' : "";
   return `${first}run "${command}" to back up now, and "${command} --schedule @daily" to repeat it`;
 }

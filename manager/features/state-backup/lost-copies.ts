@@ -41,7 +41,7 @@ function copiesWithBackups(view: ReadTx): readonly RecoveredVolume[] {
     .filter((copy) => !isHome(copy) || ownersOf(view, copy.name).length === 0)
     .map((copy) => {
       const [name, hostname] = [copy.name, hostOf(view, copy)];
-      const advice = `its node has not reported it: if it is lost, run "tsswarm volume restore ${name} --node NODE", or give up the remaining copies with "tsswarm system recover --skip ${name}"`;
+      const advice = `its node has not reported it: if it is lost, run "tsswarm volume restore ${name} --node NODE", or give up the remaining copies with "tsswarm system restore --rebuild --skip ${name}"`;
       return becomes(RecoveredVolume.create({ name, hostname }), State.FAILED, advice);
     });
 }

@@ -6,7 +6,7 @@ import type { MissingImage } from "../../../proto/gen/backups.ts";
 import type { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import type { ProtectionInUse } from "../../../proto/gen/dispatcher.ts";
 
-/** What `system recover` adds to a restore of the state. */
+/** What `system restore --rebuild` adds to a restore of the state. */
 export interface RecoveryStart {
   readonly missingImages: readonly MissingImage[];
   readonly recovery: Recovery;

@@ -6,6 +6,7 @@ import { abortable, childSignal, withDeadline } from "../../../proto/base/abort.
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { MergedStream } from "../../../proto/base/merge.ts";
+import { type DeferredStream, mergeByTime } from "../../../proto/base/merge-by-time.ts";
 import { asWarning } from "../../../proto/base/warning.ts";
 import type { LogsMessage, LogsRequest, TaskLogLine } from "../../../proto/gen/control.ts";
 import type { StreamFrame, StreamOpen } from "../../../proto/gen/streams.ts";
@@ -23,7 +24,6 @@ import { emptyInput, type TaskStreams } from "../../mechanisms/calls/query-nodes
 import { committedChanges } from "../../mechanisms/calls/changes.ts";
 import { searchLogs } from "./log-search.ts";
 import { type LogAccess, type LogSelection, hasLogs, logsToRedis, selectLogTasks } from "./log-selection.ts";
-import { type DeferredStream, mergeByTime } from "./merge-by-time.ts";
 
 /** Maximum streams read and merged at once when not following. */
 const STREAMS_MAX = 256;

@@ -2,7 +2,7 @@
 
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { withReplicaCount } from "../../../proto/model/service/autoscale.ts";
-import { isJob, replicasOf } from "../../../proto/model/service/mode.ts";
+import { isJob, replicasOf, scheduleOf } from "../../../proto/model/service/mode.ts";
 import { UPDATE_CAUSE, isUpdateInProgress, skippedSlots } from "../../../proto/model/service/update-plan.ts";
 import { TaskState, isServing, wantsToRun } from "../../../proto/model/task/state.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";
@@ -34,9 +34,14 @@ export function stoppedChange(deps: RollbackDeps, tx: WriteTx, change: FailedCha
  * one.
  */
 export function withoutRun(tx: WriteTx, service: NormalizedService): NormalizedService {
-  for (const task of isJob(service.spec) ? tx.tasks.byService(service.id) : [])
-    if (wantsToRun(task.desiredState)) tx.tasks.update({ ...task, desiredState: TaskState.SHUTDOWN });
-  return halted(service);
+  if (!isJob(service.spec)) return service;
+  // A schedule may let earlier runs go on beside the latest one, and starts the next run as usual.
+  const isScheduled = scheduleOf(service.spec) !== undefined;
+  for (const task of tx.tasks.byService(service.id))
+    if (wantsToRun(task.desiredState) && (!isScheduled || task.jobIteration === service.jobStatus?.iteration))
+      tx.tasks.update({ ...task, desiredState: TaskState.SHUTDOWN });
+  const stopped = halted(service);
+  return { ...stopped, jobStatus: stopped.jobStatus && { ...stopped.jobStatus, halted: true } };
 }
 
 function withoutIdleReplicas(deps: RollbackDeps, tx: WriteTx, { earlier, service }: FailedChange): NormalizedService {

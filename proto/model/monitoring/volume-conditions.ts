@@ -58,7 +58,7 @@ export function backupScheduleEnded(state: BackupState | undefined): Finding {
 }
 
 function dismissal({ volume }: BackupState): string {
-  return `run "tsswarm volume backup ${volume || "--cluster-state"} --dismiss-alerts"`;
+  return `run "tsswarm ${volume === "" ? "system backup" : `volume backup ${volume}`} --dismiss-alerts"`;
 }
 
 function backupName({ destinationName, volume }: BackupState): string {

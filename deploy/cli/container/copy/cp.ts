@@ -1,4 +1,4 @@
-// `tsswarm cp`: copies files between a container or task and the host, or a tar archive on stdin or stdout.
+// `tsswarm cp`: copies files between a service, task or container and the host, or a tar archive on stdin or stdout.
 
 import { existsSync, lstatSync, mkdirSync, realpathSync } from "node:fs";
 import { dirname, posix, resolve } from "node:path";
@@ -9,10 +9,12 @@ import { type Context, inform, writeAll } from "../../context.ts";
 import { linuxPath } from "../../../client/host-files.ts";
 import { pack } from "../../../client/pack.ts";
 import { type RemoteFiles, findFiles } from "../../../client/operations/task/files.ts";
+import { type StackFlag, addStackFlag } from "../../stack/here.ts";
+import { nameRequest } from "../../stack/names.ts";
 import { releaseInput } from "../../terminal.ts";
 import { type CopySide, denotesDirectory, inContainer, targetOf } from "./target.ts";
 
-interface CopyFlags {
+interface CopyFlags extends StackFlag {
   readonly archive?: boolean;
   readonly followLink?: boolean;
   readonly quiet?: boolean;
@@ -27,9 +29,9 @@ interface Copy extends CopyFlags {
 }
 
 export function addCp(command: Command, context: Context): void {
-  command
-    .argument("<SRC>", "CONTAINER:PATH, TASK:PATH, a host path, or - to read a tar archive from STDIN")
-    .argument("<DEST>", "CONTAINER:PATH, TASK:PATH, a host path, or - to write a tar archive to STDOUT")
+  addStackFlag(command)
+    .argument("<SRC>", "SERVICE:PATH, TASK:PATH, CONTAINER:PATH, a host path, or - to read a tar archive from STDIN")
+    .argument("<DEST>", "SERVICE:PATH, TASK:PATH, CONTAINER:PATH, a host path, or - to write a tar archive to STDOUT")
     .option("-a, --archive", "Preserve file owners and groups")
     .option("-L, --follow-link", "Follow SRC if it is a symbolic link")
     .option("-q, --quiet", "Do not print the copied size")
@@ -39,7 +41,10 @@ export function addCp(command: Command, context: Context): void {
       const [, container, inside = ""] = source ?? target ?? [];
       if (container === undefined) throw invalid("must specify at least one container source");
       if ([from, to, inside].includes("")) throw invalid("source and destination cannot be empty");
-      const files = await findFiles(context, container);
+      const prefersContainer = command.parent?.name() === "container";
+      const files = await findFiles(context, { ...nameRequest(context, container, flags), prefersContainer }, (task) =>
+        inform(context, `Using only ${task}, one of several running tasks`),
+      );
       let sizeBytes = 0;
       const counted: Copy["counted"] = async function* (archive) {
         for await (const piece of archive) {

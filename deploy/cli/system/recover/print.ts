@@ -56,7 +56,7 @@ function printEvent(context: Context, event: Exclude<ClusterRecoveryProgress, { 
       return;
     }
     case "detached":
-      inform(context, 'The recovery continues in the background. Follow it with "tsswarm system recover".');
+      inform(context, 'The recovery continues in the background. Follow it with "tsswarm system restore --rebuild".');
       return;
     case "image-loaded":
     case "unlock-key":

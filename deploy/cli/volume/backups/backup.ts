@@ -1,4 +1,4 @@
-// `volume backup`: runs a backup and waits for it, or stores a schedule.
+// `volume backup` and `system backup`: runs a backup and waits for it, or stores a schedule.
 
 import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import { capitalize } from "../../../../proto/base/text.ts";
@@ -36,7 +36,8 @@ export interface BackupOptions extends Omit<BackupRequest, "volume">, Readonly<P
 
 export async function backUp(context: Context, name: string | undefined, options: BackupOptions): Promise<void> {
   const volume = subjectOf(name, options);
-  if (volume === undefined) throw invalid("specify a volume, or --cluster-state");
+  if (volume === undefined)
+    throw invalid(`specify a volume, or back up the cluster's state with "tsswarm system backup"`);
   const { schedule, scheduleTimeZone: timeZone } = options;
   const countOf = (rule: KeepRule): number => options[`keep${capitalize(rule)}` as KeepFlag] ?? 0;
   const given = KEEP_RULES.find((rule) => countOf(rule) > 0);

@@ -1,56 +1,39 @@
 // Defines `volume backup`, `volume backups`, `volume restore` and `volume destination`.
 
 import { type Command, Option } from "commander";
-import { KEEP_MAX, KEEP_RULES } from "../../../../proto/model/volume/backup-schedule.ts";
 import type { Context } from "../../context.ts";
-import { FORMAT_HELP, parseIntegerFlag } from "../../options.ts";
+import { FORMAT_HELP } from "../../options.ts";
 import { type BackupOptions, backUp } from "./backup.ts";
 import { addDestinationCommands } from "./destination.ts";
+import { addBackupFlags } from "./flags.ts";
 import { type BackupListOptions, listBackups } from "./list.ts";
 import { type TestOptions, addTestOptions, isTest, testRestore } from "./restore-test.ts";
 import { restore } from "./restore.ts";
 import { listSummaries } from "./summary.ts";
 
 const FOR_ONE_VOLUME = ["as", "backup", "cancel", "node"];
-const PERIODS = { hourly: "hours", daily: "days", weekly: "weeks", monthly: "months", yearly: "years" };
 
 export function addBackupCommands(command: Command, context: Context): void {
-  const backup = command
-    .command("backup")
-    .description("Back up a volume or the cluster's state, now or on a schedule")
+  addBackupFlags(command.command("backup"))
+    .description("Back up a volume, now or on a schedule")
     .argument("[volume]")
-    .option("--cluster-state", "Back up the cluster's state instead of a volume")
-    .option("--to <string>", "Backup destination (default: the only one)")
-    .addOption(new Option("--node <string>", "Node whose copy to back up (default: the home)").conflicts("schedule"))
-    .option("--schedule <string>", "Back up on this cron schedule instead of now; 'none' removes the schedule")
-    .option("--schedule-time-zone <string>", "IANA time zone of the schedule and its retention (default UTC)")
+    .addOption(new Option("--cluster-state", "Same as 'system backup'").hideHelp())
+    .addOption(
+      new Option("--node <string>", "Node whose copy to back up (default: the home)").conflicts([
+        "schedule",
+        "dismissAlerts",
+      ]),
+    )
     .option("--pre-command <command>", "Shell command to run in the volume's task before each scheduled backup")
     .option("--pre-command-service <string>", "Service that runs it (default: the one that writes to the volume)")
     .option("--pre-command-timeout <duration>", "Time after which it fails the backup (default 1h)")
-    .addOption(
-      new Option("--dismiss-alerts", "Accept a new series or an ended schedule, instead of backing up").conflicts([
-        "schedule",
-        "node",
-        "detach",
-      ]),
-    )
-    .addOption(new Option("-d, --detach", "Exit without waiting for the backup").conflicts("schedule"))
-    .option("-q, --quiet", "Only display the backup's ID")
-    .option("-y, --yes", "Do not ask before a schedule keeps fewer backups")
     .action((name: string | undefined, options: BackupOptions) => backUp(context, name, options));
-  for (const rule of KEEP_RULES) {
-    const what =
-      rule === "last" ? "this many of the newest backups" : `one backup for each of this many ${PERIODS[rule]}`;
-    backup.option(`--keep-${rule} <uint>`, `With --schedule, keep ${what}`, (text) =>
-      parseIntegerFlag(text, { flag: `--keep-${rule}`, min: 1, max: KEEP_MAX }),
-    );
-  }
 
   command
     .command("backups")
     .description("List backups, or their schedules")
     .argument("[volume]")
-    .option("--cluster-state", "Only list those of the cluster's state")
+    .addOption(new Option("--cluster-state", "Same as 'system backup --list'").hideHelp())
     .option("--from <string>", "Only list those of this destination")
     .option("--schedules", "List the schedules, with their last backup, next run and error")
     .addOption(

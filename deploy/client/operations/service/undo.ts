@@ -4,7 +4,7 @@ import { type ErrorCode, type SwarmError, isSwarmError, preconditionError } from
 import type { UndoRequest } from "../../../../proto/gen/control.ts";
 import { Service } from "../../../../proto/gen/objects.ts";
 import { type NormalizedService, normalizeService } from "../../../../proto/model/objects.ts";
-import { isJob, replicasOf } from "../../../../proto/model/service/mode.ts";
+import { isJob, replicasOf, scheduleOf } from "../../../../proto/model/service/mode.ts";
 import { isPaused, isUpdateHeld } from "../../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../../proto/model/service/working-spec.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
@@ -29,7 +29,11 @@ const CHANGED_AGAIN = "The change was not undone, because the service has been c
 /** Returns the error to report, which says what has become of the change. */
 export async function giveUp(
   client: OperationClient,
-  { change, setback }: { readonly change: StoredChange; readonly setback: Setback },
+  {
+    change,
+    setback,
+    showsOutput = true,
+  }: { readonly change: StoredChange; readonly setback: Setback; readonly showsOutput?: boolean },
   onProgress: OnProgress,
 ): Promise<SwarmError> {
   const { before, service } = change;
@@ -37,7 +41,7 @@ export async function giveUp(
   if (before?.revision === service.revision) return failure();
   const kept = whyKept(change, setback);
   if (kept === TOLERATED) return failure(`The change stays in effect, because ${kept}.`);
-  if (setback.kind === "exited") await reportOutput(client, lastEndedId(setback), onProgress);
+  if (setback.kind === "exited" && showsOutput) await reportOutput(client, lastEndedId(setback), onProgress);
   try {
     return failure(kept === undefined ? await undo(client, change) : await stop(client, change, `${kept}.`));
   } catch (error) {
@@ -109,7 +113,7 @@ async function stop(client: OperationClient, { service }: StoredChange, why: str
   const lines = [`The change stays in effect, because ${why}`];
   if (isJob(service.spec))
     lines.push(
-      `Its tasks were stopped, and no more start. To run it again, use "tsswarm service update --force ${name}".`,
+      `Its tasks were stopped, and no more start${scheduleOf(service.spec) === undefined ? "" : " before its next scheduled run"}. To run it again, use "tsswarm service update --force ${name}".`,
     );
   else {
     const [requested, left] = [replicasOf(service.spec), replicasOf(stopped.spec)];

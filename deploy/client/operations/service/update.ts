@@ -2,27 +2,30 @@
 
 import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import type { PlanServiceRequest, UpdateServiceRequest } from "../../../../proto/gen/control.ts";
+import { CronSchedule_Concurrency } from "../../../../proto/gen/specs.ts";
 import type { RegistryLogins } from "../../../../proto/gen/stacks.ts";
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
 import { tagOfImage } from "../../../../proto/model/image/reference.ts";
 import { imageWithDigest, pinnedImageOf } from "../../../../proto/model/image/service-image.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
-import { withReplicas } from "../../../../proto/model/service/mode.ts";
+import { isJob, scheduleOf, withReplicas } from "../../../../proto/model/service/mode.ts";
 import { isPaused } from "../../../../proto/model/service/update-plan.ts";
+import { isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
 import type { ValueOptions } from "../../../../proto/model/service/hidden-values.ts";
 import { withoutStaleEdits } from "../../../docker/json/swarm/api-spec.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { type ChangeRequest, type ServiceProgress, changeService, currentService, followChange } from "./change.ts";
 import { type ImageKept, type Pinned, UNPINNED, lookUpImage } from "./images.ts";
+import { type RunOptions, followRun, jobTasks } from "./job-run.ts";
 import { type TaskPlan, planService } from "./plan.ts";
 import { type ImageOptions, needsLookup, prepareSpecs } from "./prepare.ts";
 
 export interface UpdateRequest
-  extends ChangeRequest, ImageOptions, Pick<UpdateServiceRequest, "canary" | "trafficCanary"> {
+  extends ChangeRequest, RunOptions, ImageOptions, Pick<UpdateServiceRequest, "canary" | "trafficCanary"> {
   /** Is resolved again even if the service already has this name. */
   readonly image?: string | undefined;
   readonly replicas?: number | undefined;
-  /** Replaces the tasks even if nothing changes. */
+  /** Replaces the tasks even if nothing changes, or runs a job now. */
   readonly force?: boolean | undefined;
   /** Returns the spec with any other changes. It is called again if another client updates the service first. */
   readonly edit?: ((spec: NormalizedServiceSpec) => NormalizedServiceSpec) | undefined;
@@ -47,10 +50,28 @@ export async function updateService(
     return { ...change, imageResolved: true, logins: first.logins };
   });
   const { before, service } = response;
+  const { detach, force, onRunEnded } = request;
+  if (force === true && isJob(service.spec)) return followRun(client, { ...response, detach, onRunEnded }, onProgress);
   // Repeating the request that was paused must fail again.
   const isAnother = service.revision !== before?.revision && request.image === undefined;
   const ignoresPause = isAnother && isPaused(service.updateStatus);
-  return followChange(client, { ...response, ignoresPause, detach: request.detach }, onProgress);
+  return followChange(client, { ...response, ignoresPause, detach }, onProgress);
+}
+
+/** Runs a job now, as it is. Unlike a forced update, it ends a run in progress only if the job's schedule would. */
+export async function runJob(
+  client: OperationClient,
+  { job, ...options }: RunOptions & { readonly job: NormalizedService },
+  onProgress: OnProgress<ServiceProgress>,
+): Promise<void> {
+  const { concurrency = CronSchedule_Concurrency.FORBID } = scheduleOf(job.spec) ?? {};
+  const { name } = job.spec;
+  const tasks = concurrency === CronSchedule_Concurrency.FORBID ? await jobTasks(client, job) : [];
+  if (tasks.some(({ desiredState, status }) => wantsToRun(desiredState) && !isTerminal(status.state)))
+    throw preconditionError(
+      `job ${name} is already running: wait for it, or replace that run with "tsswarm service update --force ${name}"`,
+    );
+  await updateService(client, { ...options, ref: job.id, force: true, resolveImage: "never" }, onProgress);
 }
 
 export async function planUpdateService(

@@ -60,10 +60,10 @@ async function followRecovery(client: OperationClient, timeoutMs: number, onProg
   throw preconditionError(
     [
       `these volumes were not recovered, and their tasks wait: ${failed.map(recoveredVolumeTitle).join(", ")}`,
-      "  Try again:        tsswarm system recover",
+      "  Try again:        tsswarm system restore --rebuild",
       `  List the backups: tsswarm volume backups ${name}`,
       `  Restore another:  tsswarm volume restore ${name} --backup ID`,
-      `  Start empty:      tsswarm system recover --skip ${name}`,
+      `  Start empty:      tsswarm system restore --rebuild --skip ${name}`,
     ].join("\n"),
   );
 }

@@ -74,7 +74,8 @@ async function openFile(path: string): Promise<AsyncIterable<Uint8Array>> {
   } catch (error) {
     throw causedBy(error, "NotFound", `cannot read the backup ${path}`);
   }
-  if (!isFile) throw invalid(`${path} is not a regular file; specify a file written by 'tsswarm system backup'`);
+  if (!isFile)
+    throw invalid(`${path} is not a regular file; specify a file written by 'tsswarm system backup --output'`);
   return createReadStream(path, { highWaterMark: CHUNK_BYTES });
 }
 

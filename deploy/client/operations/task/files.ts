@@ -2,8 +2,10 @@
 
 import { hasReason, isSwarmError, unavailable } from "../../../../proto/base/errors.ts";
 import { CopyOpen, CopyOpen_Action, type PathKind, type StreamFrame } from "../../../../proto/gen/streams.ts";
+import { taskName } from "../../../../proto/model/task/name.ts";
 import { toFrames } from "../../../../proto/rpc/stream-frames.ts";
 import type { OperationClient } from "../../operation.ts";
+import { type TargetRequest, findInCluster, findTarget, runningTasks } from "../../queries/names/target.ts";
 import { nodeFrames } from "./frames.ts";
 
 type Archive = AsyncIterable<Uint8Array>;
@@ -18,24 +20,32 @@ export interface RemoteFiles {
 /** The directory bit of Go's file modes, which Docker's API uses. */
 const DIRECTORY_BIT = 2 ** 31;
 
-/** A container takes precedence over a task. */
-export async function findFiles(client: OperationClient, ref: string): Promise<RemoteFiles> {
-  try {
-    if (!(await client.isLimitedUser())) return await containerFiles(client, ref);
-  } catch (error) {
-    // Any manager can reach a task. Without a dot, the ref could be a container's name that a task's ID starts with.
-    const other = hasReason(error, "cannot-connect") && ref.includes(".") ? client.onAnyManager?.() : undefined;
-    if (other === undefined && !isSwarmError(error, "NotFound")) throw error;
-    return taskFiles({ signal: client.signal, control: (other ?? client).control }, ref).catch((failure: unknown) => {
+/** A service stands for one of its running tasks. `onChoice` gets its name if there were several. */
+export async function findFiles(
+  client: OperationClient,
+  request: TargetRequest,
+  onChoice: (task: string) => void,
+): Promise<RemoteFiles> {
+  let via = client;
+  const target = await findTarget(client, request).catch((error: unknown) => {
+    // Any manager can reach a task. Without a dot or a stack, the ref could be a container's name.
+    const isTask = request.ref.includes(".") || request.stack !== undefined;
+    const other = hasReason(error, "cannot-connect") && isTask ? client.onAnyManager?.() : undefined;
+    if (other === undefined) throw error;
+    via = { ...client, ...other };
+    return findInCluster(via, request).catch((failure: unknown) => {
       throw isSwarmError(failure, "NotFound", "FailedPrecondition") ? error : failure;
     });
-  }
-  return taskFiles(client, ref);
+  });
+  if (target.kind === "container") return containerFiles(client, request.ref);
+  if (target.kind === "task") return taskFiles(via, target.id);
+  const [task, ...others] = await runningTasks(via, target.service);
+  if (others.length > 0) onChoice(taskName(task));
+  return taskFiles(via, task.id);
 }
 
 async function containerFiles(client: OperationClient, ref: string): Promise<RemoteFiles> {
   const containers = await client.containers();
-  await containers.inspect(ref);
   return {
     stat: async (path) => {
       const { linkTarget, mode } = await containers.statPath(ref, path);
@@ -46,10 +56,9 @@ async function containerFiles(client: OperationClient, ref: string): Promise<Rem
   };
 }
 
-async function taskFiles(client: Pick<OperationClient, "control" | "signal">, ref: string): Promise<RemoteFiles> {
+async function taskFiles(client: Pick<OperationClient, "control" | "signal">, taskId: string): Promise<RemoteFiles> {
   const { signal } = client;
   const control = await client.control();
-  const { id: taskId } = await control.getTask({ ref }, { signal });
   async function* requests(open: Partial<CopyOpen>, archive?: Archive): AsyncGenerator<StreamFrame> {
     yield { frame: { $case: "open", value: { taskId, kind: { $case: "copy", value: CopyOpen.create(open) } } } };
     if (archive === undefined) return;
@@ -65,7 +74,7 @@ async function taskFiles(client: Pick<OperationClient, "control" | "signal">, re
   return {
     stat: async (path) => {
       const [frame] = await Array.fromAsync(call({ action: CopyOpen_Action.STAT, path }));
-      if (frame?.$case !== "pathKind") throw unavailable(`the node of task ${ref} did not describe ${path}`);
+      if (frame?.$case !== "pathKind") throw unavailable(`the node of task ${taskId} did not describe ${path}`);
       return frame.value;
     },
     read: (path) => Promise.resolve(read(path)),

@@ -33,7 +33,8 @@ export function recoveryStatus(view: ReadTx): RecoveryStatus {
 
 export function resumeRecovery(tx: WriteTx, { skip }: ResumeRecoveryRequest): RecoveryStatus {
   const recovery = recoveryOf(tx);
-  if (recovery === undefined) throw preconditionError('this cluster was not created by "tsswarm system recover"');
+  if (recovery === undefined)
+    throw preconditionError('this cluster was not created by "tsswarm system restore --rebuild"');
   const volumes = withSkipped(recovery.volumes, skip).map((volume) =>
     volume.state === State.FAILED && volume.backup !== undefined ? becomes(volume, State.PENDING, "") : volume,
   );

@@ -36,7 +36,7 @@ export const recoveries: OperationSource = {
         ...described(recovery),
         subjects: pending.map(({ name }) => subject("volume", name)),
         waiting: count(pending.length, "volume"),
-        advice: '"tsswarm system recover" shows what they wait for',
+        advice: '"tsswarm system restore --rebuild" shows what they wait for',
       },
     ];
   },

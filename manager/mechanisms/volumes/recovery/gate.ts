@@ -27,7 +27,7 @@ export function awaitedRecovery(tx: ReadTx, task: NormalizedTask): RecoveryWait 
   // The volume's own message is left out, because it may quote a node's error, and viewers can read a task's error.
   if (failed !== undefined)
     return {
-      reason: `volume ${failed.name} was not recovered: "tsswarm system recover" tries again or says why`,
+      reason: `volume ${failed.name} was not recovered: "tsswarm system restore --rebuild" tries again or says why`,
       needsOperator: true,
       isLasting: true,
     };

@@ -81,7 +81,7 @@ function start({ newId, tx }: Step, volume: RecoveredVolume): RecoveredVolume {
     .find((copy) => copy.hasData && !copy.missing && isFor(tx, volume, copy.nodeId));
   if (survivor !== undefined) {
     const host = hostOf(tx, survivor);
-    const keep = volume.services.length > 0 ? `volume use ${name} ${host}` : `system recover --skip ${name}`;
+    const keep = volume.services.length > 0 ? `volume use ${name} ${host}` : `system restore --rebuild --skip ${name}`;
     const choice = `keep it with "tsswarm ${keep}", or restore with --overwrite`;
     return becomes(volume, State.FAILED, `${host} has a copy that may be newer than the backup: ${choice}`);
   }

@@ -10,6 +10,7 @@ export const READS: readonly string[] = lines(`
   stack ls, stack ps --no-trunc bank, stack services bank, stack wait bank, stack config --deployed bank,
   stack config --deployed bank --history, service ls, service ps --no-trunc bank_web, service history bank_web,
   service history --format json bank_web, service diff bank_web 1 2, service stats --no-stream, service logs bank_web,
+  logs -p bank,
   service rebalance --dry-run, why bank_web, why bank_crash, top --no-stream, diff --since 1h,
   diff --since 1h --format json, system events --since 1 --until now, system events --since 1 --until now --format json,
   system df -v, audit, audit --format json, info, version, alert ls, operation ls, capsule ls, route ls, route inspect bank.test,
@@ -24,7 +25,7 @@ export const READS: readonly string[] = lines(`
 export const MAY_FAIL: readonly string[] = lines(`
   doctor, doctor --cluster, whatif --each, node reboot --plan w1, service pause bank_web, service resume bank_web,
   service promote bank_web, stack cancel bank, stack expire bank, route retry bank.test, sso inspect, swarm webhook test,
-  system recover, system upgrade --status, operation cancel deploy-, secret rm bank_key, network rm bank_default`);
+  system restore --rebuild, system upgrade --status, operation cancel deploy-, secret rm bank_key, network rm bank_default`);
 
 /** The values are what their owner asks these for. The control run uses some. */
 const SHOW_VALUES = lines(`inspect, stack config, service inspect, container inspect, container top, capsule inspect`);

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { Task } from "../../../../proto/gen/objects.ts";
+import { Service, Task } from "../../../../proto/gen/objects.ts";
 import type { StreamFrame } from "../../../../proto/gen/streams.ts";
 import { runCommand } from "../../../support/cli/run-command.ts";
 
@@ -19,10 +19,15 @@ test("all input precedes its end, however slowly it is read", { timeout: 10_000 
     yield { frame: { $case: "stdout", value: Buffer.from(String(bytes)) } };
     yield { frame: { $case: "exit", value: { code: 0 } } };
   }
-  const control = { getTask: () => Promise.resolve(Task.create({ id: "t1" })), exec: count };
+  const engine = () => ({ status: 404, message: "No such container" });
+  const control = {
+    getService: () => Promise.resolve(Service.create({ id: "s1", spec: { name: "web" } })),
+    getTask: () => Promise.resolve(Task.create({ id: "t1" })),
+    exec: count,
+  };
   for (const size of [40_000, 3_000_000]) {
     const stdin = new PassThrough().end(Buffer.alloc(size));
-    const outcome = await runCommand(["exec", "-i", "web.1", "wc", "-c"], { control, stdin });
+    const outcome = await runCommand(["exec", "-i", "web.1", "wc", "-c"], { control, engine, stdin });
     assert.deepEqual(outcome, { out: String(size), err: "", code: 0 });
   }
 });

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { unavailable } from "../../../../proto/base/errors.ts";
+import { Service } from "../../../../proto/gen/objects.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { ResumableStream } from "../../../../proto/rpc/resumable-stream.ts";
@@ -18,6 +19,7 @@ async function run(task: NormalizedTask, setup: CommandSetup = {}) {
   const clock = skippingClock();
   const removed: string[] = [];
   const control: CommandSetup["control"] = {
+    getService: () => Promise.resolve(Service.create({ id: "s1", spec: { name: "web" } })),
     runService: () => Promise.resolve({ jobId: "job", serviceName: "web", notes: [] }),
     removeService: ({ ref }) => Promise.resolve({ id: String(removed.push(ref)) }),
     async *watchRun(_request, { signal }) {

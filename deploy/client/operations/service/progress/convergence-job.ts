@@ -1,10 +1,10 @@
-// Computes the progress of a job's latest run. The CLI does not wait for scheduled jobs. Pure.
+// Computes the progress of a job's latest run, or of a forced one. Nothing waits for a run that a schedule starts. Pure.
 
 import type { JobStatus } from "../../../../../proto/gen/objects.ts";
 import type { NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
 import { completionsOf, isGlobal, maxConcurrentOf, scheduleOf } from "../../../../../proto/model/service/mode.ts";
 import { groupBySlot, slotFailure } from "../../../../../proto/model/task/slots.ts";
-import { TaskState, isTerminal } from "../../../../../proto/model/task/state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../../../proto/model/task/state.ts";
 import { isoTime } from "../../../../docker/json/value.ts";
 import { type Outcome, type ProgressView, slotViews } from "./view.ts";
 
@@ -12,20 +12,28 @@ export function jobProgress(
   service: NormalizedService,
   tasks: readonly NormalizedTask[],
   sinceMs: number,
+  forced?: number,
 ): ProgressView {
   const { jobStatus, spec } = service;
   if (jobStatus === undefined || jobStatus.specVersion !== service.specVersion) return notStarted({ kind: "waiting" });
-  if (scheduleOf(spec) !== undefined) return notStarted({ kind: "complete", message: scheduleText(jobStatus) });
-  const run = tasks.filter((task) => task.jobIteration === jobStatus.iteration);
-  if (jobStatus.halted && run.every(({ specVersion }) => specVersion !== service.specVersion))
+  if (forced === undefined && scheduleOf(spec) !== undefined)
+    return notStarted({ kind: "complete", message: scheduleText(jobStatus) });
+  const iteration = forced ?? jobStatus.iteration;
+  if (iteration > jobStatus.iteration)
+    return notStarted({ kind: "failed", reason: `no run was started: ${jobStatus.message || "try again"}` });
+  const run = tasks.filter((task) => task.jobIteration === iteration);
+  const isReplaced =
+    iteration < jobStatus.iteration &&
+    !run.some(({ desiredState, status }) => wantsToRun(desiredState) && !isTerminal(status.state));
+  if (forced === undefined && jobStatus.halted && run.every(({ specVersion }) => specVersion !== service.specVersion))
     return notStarted({
       kind: "complete",
       message: "job was stopped by a stack rollback or has run in Docker: use --force to run it again",
     });
   const slots = groupBySlot(run);
   // A global job's tasks are all created at once, so the nodes that have one give the total.
-  if (isGlobal(spec) && slots.size === 0) return notStarted({ kind: "waiting" });
-  const total = completionsOf(spec) ?? slots.size;
+  if (isGlobal(spec) && slots.size === 0 && !isReplaced) return notStarted({ kind: "waiting" });
+  const total = completionsOf(spec) ?? Math.max(1, slots.size);
   const states = [...slots.values()].map((there) => there.map(({ status }) => status.state));
   // More tasks than the total may be complete if the job was scaled down.
   const complete = Math.min(total, states.filter((there) => there.includes(TaskState.COMPLETE)).length);
@@ -36,7 +44,11 @@ export function jobProgress(
   // Giving up stops the job, so it first gets the attempts that the user has specified.
   const failure = jobStatus.halted
     ? `job was stopped with ${countText.trim()}: use --force to run it again`
-    : slotFailure(slots, sinceMs, maxAttempts > 0 && windowMs === 0 ? Infinity : undefined);
+    : (slotFailure(
+        slots,
+        forced === undefined ? sinceMs : 0,
+        maxAttempts > 0 && windowMs === 0 ? Infinity : undefined,
+      ) ?? (isReplaced ? `another run has replaced this one, with ${countText.trim()}` : undefined));
   return {
     running: complete,
     wanted: total,

@@ -37,12 +37,13 @@ export function serviceProgress(
   {
     changedAtMs,
     ignoresPause = false,
+    jobIteration,
     surplus = 0,
-  }: Pick<ConvergeRequest, "changedAtMs" | "ignoresPause" | "surplus"> = {},
+  }: Pick<ConvergeRequest, "changedAtMs" | "ignoresPause" | "jobIteration" | "surplus"> = {},
 ): ProgressView {
   // A restored state reuses the version and run numbers of the tasks that it keeps.
   const own = all.filter(({ kept }) => kept === undefined);
-  if (isJob(service.spec)) return jobProgress(service, own, sinceMs);
+  if (isJob(service.spec)) return jobProgress(service, own, sinceMs, jobIteration);
   const isBeside = ignoresPause && isPaused(service.updateStatus);
   const { excused, tasks } = isBeside ? besidePausedUpdate(service, own, changedAtMs) : { excused: 0, tasks: own };
   // Nor does such a change fail for the slots that an earlier update has skipped. It waits for them like for any other.

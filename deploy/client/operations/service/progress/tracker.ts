@@ -28,6 +28,8 @@ export interface ConvergeRequest {
   readonly surplus?: number;
   /** The change publishes a new port, so it fails if no node can. */
   readonly addsPort?: boolean;
+  /** The run of a job that the change has forced. Without it, the wait is for the latest run of an unscheduled job. */
+  readonly jobIteration?: number | undefined;
 }
 
 export class ServiceTracker {

@@ -27,7 +27,7 @@ const STEPS: readonly (readonly [step: keyof Setup, title: string, text: string,
     "Create an S3 bucket and put its secret key in s3.secret. Keep that key and the passphrase outside the cluster.",
     `test -e passphrase.txt || openssl rand -base64 32 > passphrase.txt
 tsswarm volume destination add offsite s3://BUCKET --endpoint URL --access-key-id KEY --secret-access-key-file s3.secret --passphrase-file passphrase.txt
-tsswarm volume backup --cluster-state --schedule @daily --keep-daily 7
+tsswarm system backup --schedule @daily --keep-daily 7
 tsswarm volume backup VOLUME --schedule @daily --keep-daily 7`,
   ],
   [

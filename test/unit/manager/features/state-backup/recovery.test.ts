@@ -1,4 +1,4 @@
-// Tests `system recover` from the CLI to the passes, on a fake cluster whose state stands in for its own backup.
+// Tests `system restore --rebuild` from the CLI to the passes, on a fake cluster whose state stands in for its own backup.
 
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
@@ -89,7 +89,7 @@ function plan(
 /** Runs the command on the new manager m. With an `answer`, it has a terminal. */
 async function recover(cluster: BackupCluster, line: string, answer?: string): Promise<CommandOutcome> {
   const gate = { isCreating: false };
-  const running = runCommand(["system", "recover", ...line.split(" ").filter(Boolean)], {
+  const running = runCommand(["system", "restore", "--rebuild", ...line.split(" ").filter(Boolean)], {
     control: clientOf(createControl(cluster.deps)),
     env: { RESTIC_PASSWORD: "hush" },
     stdin: Object.assign(Readable.from([`${answer}\n`]), { isTTY: answer !== undefined }),
@@ -159,7 +159,7 @@ test("a task whose volume has no backup waits under the policy empty, until the 
   await exits(0, recover(cluster, `${START} --skip tmp`), /cache will not be restored: no backup/);
   await join(cluster, "x");
   const running = (): readonly string[] => ["cache", "db", "tmp"].filter((id) => cluster.running(id).length > 0);
-  await exits(1, recover(cluster, ""), /tasks wait: cache, data\n/, /tsswarm system recover --skip cache/);
+  await exits(1, recover(cluster, ""), /tasks wait: cache, data\n/, /tsswarm system restore --rebuild --skip cache/);
   assert.deepEqual(running(), ["tmp"]);
   await cluster.ok("forget --force data");
   await exits(0, recover(cluster, "--skip cache"));
@@ -175,7 +175,7 @@ test("a failed restore waits for the operator, who repeats the command or restor
     await join(cluster, "x");
     cluster.broken.clear();
     await cluster.pass(DAY_MS);
-    assert.match(cluster.reasonOf("db"), /not recovered: "tsswarm system recover" tries again or says why/);
+    assert.match(cluster.reasonOf("db"), /not recovered: "tsswarm system restore --rebuild" tries again or says why/);
     assert.doesNotMatch(cluster.reasonOf("db"), /a pack is missing/);
     assert.match(recoveryOf(cluster.view)?.volumes[0]?.message ?? "", /backup 00000002 .*a pack is missing/);
     if (!isRepeated) await cluster.ok(`restore data --backup ${older}`);

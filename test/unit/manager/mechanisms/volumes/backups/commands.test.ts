@@ -98,7 +98,7 @@ test("volume backup succeeds only if the backup exists", async (t) => {
   await cluster.fails("backups --schedules --from tape", /backup destination tape does not exist/);
   await cluster.fails("backup typo", /no node has volume typo/);
   await cluster.fails("backup data --node b", /that node does not have volume data/);
-  await cluster.fails("backup", /specify a volume, or --cluster-state/);
+  await cluster.fails("backup", /specify a volume, or .* "tsswarm system backup"/);
   await cluster.fails("backup ", /volume name/);
   await cluster.fails("backup data --keep-last 1", /--keep-last needs a --schedule/);
   await cluster.fails("backup data --schedule nightly", /invalid schedule/);

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../../support/fast-check.ts";
-import { mergeByTime } from "../../../../manager/features/streams/merge-by-time.ts";
+import { mergeByTime } from "../../../../proto/base/merge-by-time.ts";
 
 interface Item {
   readonly at: number;
