@@ -33,6 +33,8 @@ export async function nameNode(
 ): Promise<void> {
   const [fullName = name] = commandAliases(name);
   if (!ONE_NODE_COMMANDS.has(fullName) || argv.includes("--cluster") || !(await context.isRemote())) return;
+  // A deployer's images are the same through every manager.
+  if (fullName.startsWith("image ") && (await context.isLimitedUser())) return;
   const wider = ONE_NODE_COMMANDS.get(fullName);
   const next = wider === undefined ? "For another: tsswarm --node NODE ..." : `For the cluster: tsswarm ${wider}`;
   inform(context, `Only on ${await nodeTitle(context)}. ${next}`);

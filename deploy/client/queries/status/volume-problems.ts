@@ -42,7 +42,10 @@ export function* volumeProblems({ nowMs, snapshot }: Evidence): Generator<Proble
       yield problem(kind, {
         subject: finding.objectName,
         reason: finding.reason,
-        command: `tsswarm volume ${command}${name === "" ? "--cluster-state" : shellWord(name)}`,
+        command:
+          name === "" && command === "backups "
+            ? "tsswarm system backup --list"
+            : `tsswarm volume ${command}${name && shellWord(name)}`.trimEnd(),
         object: { type: "volume", ref: name },
         stacks: name === "" ? undefined : (stacks.get(name) ?? [""]),
       });

@@ -27,10 +27,18 @@ const UNNAMED = [
   /^(system (backup|events|restore|upgrade)|network (doctor|inspect|ls|prune))$/,
 ];
 
-async function noteFor(name: string, { argv = [] as string[], hostname = "m2", isRemote = true } = {}) {
+async function noteFor(
+  name: string,
+  { argv = [] as string[], hostname = "m2", isLimited = false, isRemote = true } = {},
+) {
   const stderr = new PassThrough();
   const info = () => Promise.resolve(InfoResponse.create({ nodeId: "id2", description: { hostname } }));
-  const context = { isRemote: () => Promise.resolve(isRemote), local: () => Promise.resolve({ info }), stderr };
+  const context = {
+    isLimitedUser: () => Promise.resolve(isLimited),
+    isRemote: () => Promise.resolve(isRemote),
+    local: () => Promise.resolve({ info }),
+    stderr,
+  };
   await nameNode(context as unknown as Context, { name, argv });
   return bufferedText(stderr);
 }
@@ -49,6 +57,7 @@ test("the note points to the form for the cluster, which has no note", async () 
   assert.equal(await noteFor("volume ls"), "Only on node m2. For the cluster: tsswarm volume ls --cluster\n");
   assert.equal(await noteFor("volume ls", { argv: ["volume", "ls", "--cluster"] }), "");
   assert.match(await noteFor("ps", { hostname: "" }), /^Only on node id2\./);
+  assert.equal(await noteFor("images", { isLimited: true }), "");
   for (const [name, wider] of ONE_NODE_COMMANDS) {
     assert.ok(names.includes(name), name);
     if (wider !== undefined) assert.equal(usageErrorOf(program, wider.split(" ")), undefined, wider);
