@@ -106,7 +106,8 @@ async function change(
         const { adopted, steps } = await planStackVariables(context, request, on);
         if (adopted.length > 0) show([`Would also store the deployed values of ${adopted.join(", ")}`]);
         const summary = steps === undefined ? `Would change ${changed} without a deploy.` : planSummary(steps);
-        return show([...(steps === undefined ? [] : [...planLines(steps), ""]), `${summary} Nothing was changed.`]);
+        show([...(steps === undefined ? [] : [...planLines(steps), ""]), `${summary} Nothing was changed.`]);
+        return;
       }
       const { adopted, deployed } = await changeStackVariables(context, request, on);
       if (flags.quiet === true) return;

@@ -22,6 +22,7 @@ export interface Rendered {
   readonly spec: StackSpec;
   /** What only a project can provide, by a description such as "the build of service web". */
   readonly builds: ReadonlyMap<string, unknown>;
+  /** The same for relative binds, and the files of secrets and configs. */
   readonly local: ReadonlyMap<string, unknown>;
   /** The variables that the files look up. */
   readonly used: ReadonlySet<string>;
@@ -55,7 +56,7 @@ export function render(stack: string, source: StoredSource, rendering: Rendering
         { inspect: (path) => ({ kind: "directory", real: resolve(directory, path) }), existing: [], changedFiles: [] },
       )
     : project;
-  const { builds, spec } = stackOf({ ...project, model }, stack, {
+  const { spec } = stackOf({ ...project, model }, stack, {
     build,
     ignore,
     allow: ALLOWANCES.filter((each) => allow.includes(each)),
@@ -73,9 +74,20 @@ export function render(stack: string, source: StoredSource, rendering: Rendering
   const secrets = contentVariables(project)
     .filter(({ kind }) => kind === "secret")
     .map(({ key, name }) => [fullName(scope, key, own(model.secrets, key)), name] as const);
-  const jobs = new Map(builds.map(({ job, service }) => [`the build of service ${service}`, job]));
+  // Even a release that built nothing, such as a promotion, cannot give a build argument to its images.
+  const builds = Object.entries(up || build ? (model.services ?? {}) : {}).flatMap(([key, service]) => {
+    if (service.build === undefined) return [];
+    const args = mapNamed(service.build.args, (value, name) => value ?? own(project.reading.env, name));
+    return [[`the build of service ${key}`, { ...service.build, args, image: build && service.image }] as const];
+  });
   const complete = { ...spec, secrets: spec.secrets.map(withoutStandIn), configs: spec.configs.map(withoutStandIn) };
-  return { spec: complete, builds: jobs, local, used: usedVariables(project), secretVariables: new Map(secrets) };
+  return {
+    spec: complete,
+    builds: new Map(builds),
+    local,
+    used: usedVariables(project),
+    secretVariables: new Map(secrets),
+  };
 }
 
 /** Describes the builds, or the other local inputs, that differ. */

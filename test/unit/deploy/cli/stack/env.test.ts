@@ -174,3 +174,15 @@ test("of two changes at the same time, the second fails instead of undoing the f
   await interrupted("env", "set", "B=lost");
   await interrupted("up", "-f", join(project.dir, "compose.yml"));
 });
+
+test("a build argument needs the project, and the variable of a build secret stays there", async (t) => {
+  const build = { context: ".", args: ["VERSION"], secrets: ["token"] };
+  const project = new BoundProject(t, {}, { ".env": "A=1\nVERSION=1\nTOKEN=hunter2", Dockerfile: "FROM scratch" });
+  project.edit({ web: { ...WEB, build } }, "secrets: {token: {environment: TOKEN}}");
+  await project.up("--no-build");
+  assert.match(await fails(project, "env", "set", "VERSION=2"), /the build of service web/);
+  await succeeds(project, "env", "set", "A=2");
+  assert.deepEqual(await stored(project), { A: "2", VERSION: "1" });
+  for (const { source } of project.cluster.fake.view.stackVersions.all())
+    assert.ok(!Buffer.from(source).includes("hunter2"));
+});
