@@ -1,17 +1,14 @@
 // Lists and changes the variables that the managers store for a stack. A change redeploys the running images.
 
 import { invalid, notFound, preconditionError } from "../../../../proto/base/errors.ts";
-import { systemRandom } from "../../../../proto/base/random.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
 import type { SetStackVariablesRequest } from "../../../../proto/gen/stack-variables.ts";
 import type { PlannedStep } from "../../../../proto/gen/stacks.ts";
-import { newId } from "../../../../proto/model/ids.ts";
 import { CLUSTER_LOSSES } from "../../../../proto/model/service/cluster-losses.ts";
 import type { ValueOptions } from "../../../../proto/model/service/hidden-values.ts";
 import { type VariableValues, checkVariables, pickVariables } from "../../../../proto/model/service/stack-variables.ts";
 import { shortList, truncate } from "../../../../proto/base/text.ts";
 import { own } from "../../../docker/compose/location.ts";
-import { retry } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { exportRelease } from "../release/export.ts";
 import type { ImageKept } from "../service/images.ts";
@@ -19,7 +16,7 @@ import { type StackDeployRequest, deployStack, planStack } from "../stack/deploy
 import type { StackEvent, StackResult } from "../stack/wait.ts";
 import { withNewImages, withVariables } from "./apply.ts";
 import { adoptedVariables, sourceOf, usesVariables } from "./recorded.ts";
-import { readVariables } from "./stored.ts";
+import { readVariables, storeVariables } from "./stored.ts";
 
 export interface StackVariablesRequest extends Pick<
   StackDeployRequest,
@@ -75,7 +72,7 @@ export async function changeStackVariables(
 ): Promise<StackVariablesResult> {
   const { adopted, ...how } = await planned(client, request, onProgress);
   if ("deploy" in how) return { adopted, deployed: await deployStack(client, how.deploy, onProgress) };
-  await store(client, request, how.store);
+  await storeVariables(client, request, how.store);
   return { adopted };
 }
 
@@ -99,7 +96,11 @@ export async function removeStackVariables(
   if (revision === "") throw notFound(`stack ${name} has no stored variables`);
   if (confirm === undefined) throw invalid("deleting all variables needs the option confirm");
   await confirm(`This deletes all variables of stack ${name}, and its next deploy reads the local .env again.`);
-  await store(client, request, { change: { revision, variables: undefined }, removes: true, mayBeDeployed: true });
+  await storeVariables(client, request, {
+    change: { revision, variables: undefined },
+    removes: true,
+    mayBeDeployed: true,
+  });
 }
 
 async function planned(
@@ -143,15 +144,4 @@ async function planned(
       variablesChange: change,
     },
   };
-}
-
-async function store(
-  client: OperationClient,
-  { name, project }: Pick<StackVariablesRequest, "name" | "project">,
-  fields: Partial<SetStackVariablesRequest>,
-): Promise<void> {
-  const control = await client.control();
-  const defaults = { change: undefined, removes: false, mayBeDeployed: false };
-  const request = { ...defaults, ...fields, stack: name, project, requestId: newId(systemRandom) };
-  await retry(client, () => control.setStackVariables(request, { signal: client.signal }), { isFirstCall: true });
 }

@@ -1,8 +1,15 @@
-// Reads a stack's stored variables, and puts them in the place of its project's .env.
+// Reads and writes a stack's stored variables, and puts them in the place of its project's .env.
 
 import { resolve } from "node:path";
 import { hasReason, invalid } from "../../../../proto/base/errors.ts";
-import { GetStackVariablesResponse, type VariablesChange } from "../../../../proto/gen/stack-variables.ts";
+import { systemRandom } from "../../../../proto/base/random.ts";
+import type { ProjectClaim } from "../../../../proto/gen/stack-projects.ts";
+import {
+  GetStackVariablesResponse,
+  type SetStackVariablesRequest,
+  type VariablesChange,
+} from "../../../../proto/gen/stack-variables.ts";
+import { newId } from "../../../../proto/model/ids.ts";
 import { retry } from "../../follow.ts";
 import type { OperationClient } from "../../operation.ts";
 import type { StackSource } from "../stack/load.ts";
@@ -50,4 +57,16 @@ export async function withStoredVariables<Source extends StackSource & Named>(
     envLosses: undefined,
   };
   return { ...source, ...withoutDotEnv, stored: variables.values, variablesChange };
+}
+
+/** Changes them without a deploy. */
+export async function storeVariables(
+  client: OperationClient,
+  { name, project }: Named & { readonly project?: ProjectClaim | undefined },
+  fields: Partial<SetStackVariablesRequest>,
+): Promise<void> {
+  const control = await client.control();
+  const defaults = { change: undefined, removes: false, mayBeDeployed: false };
+  const request = { ...defaults, ...fields, stack: name, project, requestId: newId(systemRandom) };
+  await retry(client, () => control.setStackVariables(request, { signal: client.signal }), { isFirstCall: true });
 }

@@ -171,12 +171,11 @@ const CHANGES: Requests = {
   postponeExpiry: stack,
   getStackVersions: stack,
   getStackVariables: (t) => [{ stack: t.name }, { stack: OWN.name, from: t.name }],
-  setStackVariables: (t) => ({
-    stack: t.name,
-    change: { variables: { values: { NAME: "value" } } },
-    mayBeDeployed: true,
-    requestId: "request",
-  }),
+  // The second deletes them, because the other deploys here do not read them.
+  setStackVariables: (t) =>
+    [{ change: { variables: { values: { NAME: "value" } } } }, { change: { revision: "r0" }, removes: true }].map(
+      (fields, at) => ({ ...fields, stack: t.name, mayBeDeployed: true, requestId: `r${at}` }),
+    ),
   exportRelease: stack,
   deployStack: (t) =>
     [...new Set([t.name, OWN.name])].map((name) =>

@@ -33,7 +33,7 @@ async function errorsInSmallHeap(commands: readonly (readonly string[])[]): Prom
     const { parentPort, workerData: { url, commands } } = require("node:worker_threads");
     import(url).then(async ({ runCommand }) => {
       const errors = [];
-      for (const words of commands) errors.push((await runCommand(words)).err);
+      for (const words of commands) errors.push((await runCommand(words, { control: {} })).err);
       parentPort.postMessage(errors);
     });`;
   const workerData = { url: import.meta.resolve("../../../support/cli/run-command.ts"), commands };

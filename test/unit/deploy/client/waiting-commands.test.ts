@@ -31,7 +31,7 @@ const ROWS: readonly Row[] = [
   ["service promote web", "detaches"],
   ["route maintenance on example.com", "fails", "route/wait"],
   ["route maintenance off example.com", "fails"],
-  ["stack deploy --resolve-image never -c - shop", "fails", "stack/send"],
+  ["stack deploy --resolve-image never -c - shop", "fails", "stack/send", "variables/stored"],
   ["stack wait shop", "fails", "stack/wait", "stack/deployed"],
   ["stack rm shop", "fails", "stack/stop"],
   ["stack cancel shop", "fails"],
