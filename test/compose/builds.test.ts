@@ -31,3 +31,22 @@ volumes: { old: { external: true } }`,
   assert.match(await project.run("up", "--plan"), /0 to create, 0 to update/);
   for (const flags of [[], ["--no-build"]]) assert.match(await project.run("up", ...flags), /is up to date/);
 });
+
+test("a promoted build outlives its source's expiry and a later up", async () => {
+  const project = new Project(lab, "live", {
+    Dockerfile: "FROM tsswarm/demo:1\nENV VERSION=tested\n",
+    "compose.yml": "services: { web: { build: ., stop_grace_period: 0s, deploy: { update_config: { monitor: 1s } } } }",
+  });
+  await project.run("up", "-p", "trial", "--expires", "1h");
+  project.write({ Dockerfile: "FROM tsswarm/demo:1\nENV VERSION=untested\n" });
+  await project.useDeployer();
+  await assert.rejects(project.run("up", "--from", "trial"), /without the grant images-from=trial/);
+  await lab.run("user", "update", "--allow-add", "images-from=trial", "live");
+  assert.doesNotMatch(await project.run("up", "--from", "trial"), /Building/);
+  await lab.run("stack", "expire", "trial");
+  assert.match(await project.run("up"), /promoted from trial.*is up to date/s);
+  await lab.run("service", "update", "--force", "--constraint-add", "node.role==worker", "live_web");
+  assert.equal(await project.exec("web", "echo $VERSION"), "tested\n");
+  await project.run("up", "--build");
+  assert.equal(await project.exec("web", "echo $VERSION"), "untested\n");
+});

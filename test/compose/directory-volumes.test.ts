@@ -61,7 +61,8 @@ test("a rollback returns its files to an earlier release, and forward again", as
 test("up gives it a size and replicas", async () => {
   const volumes = { "dir.data": { driver_opts: { size: "128m", replicas: 2, "replica-interval": "10s" } } };
   project.write({ "compose.override.yml": JSON.stringify({ volumes }) });
-  assert.doesNotMatch(await project.run("up"), CHANGED);
+  await assert.rejects(project.run("up"), /adds compose.override.yml from this checkout/);
+  assert.doesNotMatch(await project.run("up", "--yes"), CHANGED);
   assert.equal(await contents(), "33:750 conf rows edited");
   assert.equal(await lab.run("volume", "operations", "-q"), "");
   const [repository, passphrase] = [`${lab.scratch}/repository`, `${lab.scratch}/passphrase`];

@@ -51,7 +51,10 @@ export function addReleaseOptions(command: Command): Command {
       "Fail if the deploy takes longer than this (ms|s|m|h) (default 10m, longer for rolling updates)",
       timeoutOf,
     )
-    .option("-y, --yes", "Do not ask before data is replaced or left behind, or data or a route loses its protection");
+    .option(
+      "-y, --yes",
+      "Do not ask before the list of files changes, data is replaced or left behind, or a protection ends",
+    );
 }
 
 export function addConsentAndImageOptions(command: Command): Command {

@@ -3,6 +3,7 @@
 import { confirmUnless } from "../confirm.ts";
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { Action } from "../../../proto/model/service/stack.ts";
+import { planPromoteStack, promoteStack } from "../../client/operations/promotion/promote.ts";
 import { type StackDeployRequest, deployStack, planStack } from "../../client/operations/stack/deploy.ts";
 import { planLines, planSummary } from "../../client/operations/stack/report.ts";
 import { type Context, print } from "../context.ts";
@@ -17,6 +18,7 @@ export interface DeployFlags
       "detach" | "forceExpiry" | "prune" | "pull" | "replace" | "resolveImage" | "rollback" | "withRegistryAuth"
     > {
   readonly build?: boolean;
+  readonly from?: string;
   readonly plan?: boolean;
   readonly quiet?: boolean;
   /** In milliseconds, as is the next. */
@@ -28,9 +30,15 @@ export interface DeployFlags
 
 export async function deploy(context: Context, source: StackDeployRequest, flags: DeployFlags): Promise<void> {
   const request = requestOf(context, source, flags);
-  if (flags.plan !== true) return showDeployment(context, (on) => deployStack(context, request, on), flags.quiet);
+  const promotion = flags.from === undefined ? undefined : { ...request, from: flags.from };
+  if (flags.plan !== true)
+    return showDeployment(
+      context,
+      (on) => (promotion ? promoteStack(context, promotion, on) : deployStack(context, request, on)),
+      flags.quiet,
+    );
   await showDeployment(context, async (on) => {
-    const { steps } = await planStack(context, request, on);
+    const { steps } = await (promotion ? planPromoteStack(context, promotion, on) : planStack(context, request, on));
     print(context, sanitizeText([...planLines(steps), "", `${planSummary(steps)} Nothing was changed.`].join("\n")));
   });
 }

@@ -2,8 +2,11 @@
 
 import { type Command, Option } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
+import { splitCommas } from "../../../proto/model/image/build-job.ts";
+import type { OnProgress } from "../../client/operation.ts";
+import type { RecallRequest } from "../../client/operations/settings/recall.ts";
 import type { StackSource } from "../../client/operations/stack/load.ts";
-import { type Context, warn } from "../context.ts";
+import { type Context, inform, warn } from "../context.ts";
 import { addUnsupportedFlags, collect } from "../options.ts";
 import { addConsentAndImageOptions, addDeployOptions } from "./deploy-flags.ts";
 import type { DeployFlags } from "./deploy.ts";
@@ -13,6 +16,7 @@ interface ProjectFlags extends DeployFlags {
   readonly file?: readonly string[];
   readonly projectName?: string;
   readonly removeOrphans?: boolean;
+  readonly reset?: boolean;
 }
 
 export function addUp(command: Command, context: Context): void {
@@ -21,7 +25,8 @@ export function addUp(command: Command, context: Context): void {
     "--scale <list>": 'set scale in an override file, or use "service scale"',
   });
   addDeployOptions(addConsentAndImageOptions(addProjectOptions(command)))
-    .addOption(new Option("--build", "Build images, which is the default").hideHelp())
+    .option("--build", "Also build the images that were promoted with --from, which otherwise stay")
+    .option("--from <stack>", "Deploy exactly the images that another stack runs, and build nothing")
     .addOption(new Option("--wait", "Wait for the services, even with --detach").hideHelp())
     .addOption(new Option("--prune", "The same as --remove-orphans").hideHelp())
     .option("--keep <list>", "Keep the cluster's copy of a path in a writable bind, despite local edits", collect)
@@ -36,9 +41,17 @@ export function addUp(command: Command, context: Context): void {
     .option("--remove-orphans", "Remove services that are not in the Compose file or its enabled profiles")
     .option("--replace <list>", "Replace the cluster's copy of a path in a writable bind with the local one", collect)
     .action(async (flags: ProjectFlags & { readonly keep?: readonly string[]; readonly wait?: boolean }) => {
-      const { build = true, prune = flags.removeOrphans, wait = false } = flags;
+      const { build = true, from, prune = flags.removeOrphans, wait = false } = flags;
       const { deploy } = await import("./deploy.ts");
-      await deploy(context, await projectOf(context, flags), { ...flags, build, prune, detach: !wait && flags.detach });
+      const { recallAnyProject, recallProject } = await import("../../client/operations/settings/recall.ts");
+      const name = flags.projectName ?? "";
+      // A promotion needs no checkout, unless a flag is about its files.
+      const find =
+        from !== undefined && (flags.profile ?? flags.envFile) === undefined ? recallAnyProject : recallProject;
+      const project = await find(context, await requestOf(context, flags), ({ message }) => warn(context, message));
+      if (project?.recalled?.summary) inform(context, project.recalled.summary);
+      const source = { name, ignore: splitCommas(flags.ignore), ...project, rebuild: flags.build === true };
+      await deploy(context, source, { ...flags, build, prune, detach: !wait && flags.detach });
     });
 }
 
@@ -65,12 +78,30 @@ export function addDown(command: Command, context: Context): void {
 
 function addProjectOptions(command: Command): Command {
   return command
-    .option("-f, --file <list>", "Compose file (default compose.yaml or docker-compose.yml, and its override)", collect)
+    .option(
+      "-f, --file <list>",
+      "Compose file (default: those of the last deploy, or compose.yaml and its override)",
+      collect,
+    )
+    .option("--reset", "Do not use the files, profiles, --allow and --ignore that the stack remembers")
     .option("-p, --project-name <string>", "Name of the stack (default: the file's name key, or its directory)");
 }
 
-async function projectOf(context: Context, flags: ProjectFlags): Promise<StackSource & { readonly name: string }> {
+async function requestOf(context: Context, flags: ProjectFlags): Promise<RecallRequest> {
+  return { ...(await sourceOf(context, flags, flags.file ?? [])), name: flags.projectName, reset: flags.reset };
+}
+
+/** Only the volumes depend on the files, so that a missing one does not keep a stack from being removed. */
+async function projectOf(
+  context: Context,
+  flags: ProjectFlags & { readonly volumes?: boolean },
+): Promise<StackSource & { readonly name: string }> {
   const { findProject } = await import("../../client/operations/up/find.ts");
-  const source = await sourceOf(context, flags, flags.file ?? []);
-  return findProject({ ...source, name: flags.projectName }, ({ message }) => warn(context, message));
+  const { recallProject } = await import("../../client/operations/settings/recall.ts");
+  const request = await requestOf(context, flags);
+  const onProgress: OnProgress = ({ message }) => warn(context, message);
+  if (flags.volumes !== true) return findProject(request, onProgress);
+  const project = await recallProject(context, { ...request, isRemoval: true }, onProgress);
+  if (project.recalled.summary !== "") inform(context, project.recalled.summary);
+  return project;
 }

@@ -27,6 +27,7 @@ export type { TaskPlan } from "./service/plan.ts";
 export { type RollbackRequest, planRollbackService, rollbackService } from "./service/rollback.ts";
 export { type ScaleRequest, scaleService } from "./service/scale.ts";
 export { type UpdateRequest, planUpdateService, updateService } from "./service/update.ts";
+export { type RecallRequest, recallProject } from "./settings/recall.ts";
 export { type StackDeployRequest, deployStack, planStack } from "./stack/deploy.ts";
 export { cancelDeploy, removeStack } from "./stack/stop.ts";
 export { type StackVersions, stackVersions } from "./stack/versions.ts";

@@ -9,6 +9,7 @@ import { TOP_LEVEL_COMMANDS, createProgram } from "../../../deploy/cli/program.t
 import { type Clock, systemClock } from "../../../proto/base/clock.ts";
 import type { ControlService } from "../../../proto/gen/control.ts";
 import type { LocalService } from "../../../proto/gen/local.ts";
+import { StackVersionsResponse } from "../../../proto/gen/stack-versions.ts";
 import { VERSION } from "../../../proto/model/levels.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
 import { type ScriptedApi, serveScript } from "./scripted-api.ts";
@@ -58,7 +59,7 @@ export async function runCommand(words: readonly string[], stage: CommandSetup =
     control: () =>
       stage.control === undefined
         ? Promise.reject(new Error("nothing is asked of a manager"))
-        : Promise.resolve(withoutVariables(stage.control) as Client<typeof ControlService>),
+        : Promise.resolve(withoutStoredSettings(stage.control) as Client<typeof ControlService>),
     http: () => Promise.resolve(new HttpTransport(api?.path ?? "/dev/null", signal)),
     ...(stage.isRemote === true && { socketPath: () => Promise.resolve(undefined) }),
     signal,
@@ -92,8 +93,11 @@ export async function runCommand(words: readonly string[], stage: CommandSetup =
   return { out: bufferedText(stdout), err: bufferedText(stderr), code };
 }
 
-/** Every deploy asks for the stack's stored variables, which few tests are about. */
-function withoutVariables(control: NonNullable<CommandSetup["control"]>): typeof control {
-  if (control.getStackVariables !== undefined) return control;
-  return { ...control, getStackVariables: () => Promise.resolve({ revision: "", isDeployed: false }) };
+/** Every deploy asks for the stack's stored variables and settings, which few tests are about. */
+function withoutStoredSettings(control: NonNullable<CommandSetup["control"]>): typeof control {
+  return {
+    ...control,
+    getStackVariables: control.getStackVariables ?? (() => Promise.resolve({ revision: "", isDeployed: false })),
+    getStackVersions: control.getStackVersions ?? (() => Promise.resolve(StackVersionsResponse.create())),
+  };
 }

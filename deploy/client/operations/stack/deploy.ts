@@ -3,7 +3,7 @@
 import { hasReason, invalid } from "../../../../proto/base/errors.ts";
 import { systemRandom } from "../../../../proto/base/random.ts";
 import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
-import type { ProjectClaim } from "../../../../proto/gen/stack-projects.ts";
+import type { ProjectClaim, StackSettings } from "../../../../proto/gen/stack-projects.ts";
 import type { PlannedStep } from "../../../../proto/gen/stacks.ts";
 import { newId } from "../../../../proto/model/ids.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
@@ -15,6 +15,8 @@ import { type OnProgress, type OperationClient, reportWarnings } from "../../ope
 import { withCheckedProject } from "../project/claim.ts";
 import { releaseNoteOf } from "../release/note.ts";
 import type { ImageKept } from "../service/images.ts";
+import { changeOf, questionOf, servicesOutside } from "../settings/change.ts";
+import { readSettings, settingsOf } from "../settings/stored.ts";
 import { prepareUp } from "../up/prepare.ts";
 import { replacementText } from "../up/choices.ts";
 import type { FilesStored } from "../up/types.ts";
@@ -79,6 +81,7 @@ export async function deployStack(
   const { name, detach = false, ignore = [], prune = false, rollback = true, timeoutMs = 0 } = request;
   const checked = await withCheckedProject(client, request, await checkedExpiry(client, request));
   const note = await releaseNoteOf(client, request);
+  const settings = await confirmedSettings(client, request);
   const prepared = await prepare(client, { ...request, plan: false }, onProgress);
   const { builtImages = [], logins, redeploy, replacements = [], source, spec, unchecked } = prepared;
   if (prepared.doubts?.length) await ask(request, `Check this promotion:\n${prepared.doubts.join("\n")}`);
@@ -96,6 +99,7 @@ export async function deployStack(
     logins,
     source,
     note,
+    settings,
     redeploy,
     replaces: request.replaces,
     variables: request.variablesChange,
@@ -131,6 +135,24 @@ export async function deployStack(
     },
     onProgress,
   );
+}
+
+/** Asks before anything is built if the deploy drops a file or a profile, or takes a new one from the checkout. */
+async function confirmedSettings(
+  client: OperationClient,
+  request: StackDeployRequest,
+): Promise<StackSettings | undefined> {
+  const { name: stack, recalled } = request;
+  const after = await settingsOf(request);
+  if (after === undefined) return undefined;
+  const before = recalled === undefined ? await readSettings(client, stack) : recalled.before;
+  const change = changeOf({ before, after }, request);
+  if (change === undefined) return after;
+  const { steps } = await planStack(client, request, () => undefined);
+  const names = (await deployedServices(client, stack)).map(({ spec }) => spec.name);
+  const question = questionOf(change, { stack, steps, left: servicesOutside(steps, names) });
+  if (question !== undefined) await ask(request, question);
+  return after;
 }
 
 async function rollbackWarningsOf(

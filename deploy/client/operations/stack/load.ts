@@ -3,8 +3,9 @@
 import { existsSync, statSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { invalid } from "../../../../proto/base/errors.ts";
+import type { StackSettings } from "../../../../proto/gen/stack-projects.ts";
 import type { StoredSource } from "../../../../proto/gen/stack-versions.ts";
-import { ALLOWANCES } from "../../../../proto/model/service/privileges.ts";
+import { ALLOWANCES, type Privilege } from "../../../../proto/model/service/privileges.ts";
 import type { VariableValues } from "../../../../proto/model/service/stack-variables.ts";
 import { type LoadRequest, type Project, loadProject } from "../../../docker/compose/load.ts";
 import type { Losses } from "../../../docker/compose/losses.ts";
@@ -38,6 +39,17 @@ export interface LocalProject {
   readonly isNameDeclared: boolean;
 }
 
+/** What `recallProject` took from the stack's last deploy. */
+export interface Recalled extends Pick<StackSettings, "hasNamedFiles" | "hasNamedProfiles"> {
+  readonly before: StackSettings | undefined;
+  /** The privileges that are allowed only because they are remembered. */
+  readonly allow: readonly Privilege[];
+  /** The files and profiles that the checkout adds, which the deploy asks about. */
+  readonly unrequested: readonly string[];
+  /** One line that names the remembered settings in use. Empty if the project has only defaults. */
+  readonly summary: string;
+}
+
 /** Needs one of `files`, `text` and `texts`. */
 export interface StackSource extends ConsentOptions {
   /** The paths of Compose files. Later files override earlier ones. */
@@ -61,6 +73,8 @@ export interface StackSource extends ConsentOptions {
   readonly up?: boolean | undefined;
   /** Keeps a deploy away from the stack of another project. `findProject` sets it. */
   readonly localProject?: LocalProject | undefined;
+  /** `recallProject` sets it. */
+  readonly recalled?: Recalled | undefined;
   /** @internal The images that are built get names of the stack's own. */
   readonly renamesImages?: boolean | undefined;
   /** @internal The stack's stored variables. `withStoredVariables` sets them. */

@@ -2,7 +2,7 @@
 
 import { existsSync, statSync } from "node:fs";
 import { delimiter, dirname, join, resolve } from "node:path";
-import { notFound } from "../../../../proto/base/errors.ts";
+import { type SwarmError, isSwarmError, notFound } from "../../../../proto/base/errors.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
 import { splitCommas } from "../../../../proto/model/image/build-job.ts";
 import { type LoadRequest, loadName, loadVariables } from "../../../docker/compose/load.ts";
@@ -18,15 +18,15 @@ const OVERRIDE_NAMES = ["compose", "docker-compose"].flatMap((stem) => [
   `${stem}.override.yaml`,
 ]);
 
-export interface ProjectRequest extends Omit<StackSource, "localProject" | "text" | "up"> {
+export interface ProjectRequest extends Omit<StackSource, "localProject" | "recalled" | "text" | "up"> {
   /** It also selects the stack of another project, whatever services that has. */
   readonly name?: string | undefined;
 }
 
-/** Returns a request for `deployStack` or `planStack`, which then act as `tsswarm up`. */
+/** Returns a request for `deployStack` or `planStack`, with the rules of `up`. `recallProject` adds the remembered settings. */
 export function findProject(request: ProjectRequest, onProgress: OnProgress): StackSource & { readonly name: string } {
   const { allow = [], files: typed = [], variables: shell = {} } = request;
-  const disk = diskFiles(request.stdin);
+  const disk = request.disk ?? diskFiles(request.stdin);
   const envFiles = request.envFiles ?? splitCommas([shell["COMPOSE_ENV_FILES"] ?? ""]);
   const projectOf = (composeFiles: readonly string[]): ProjectPaths =>
     new ProjectPaths({ composeFiles, envFiles, allow });
@@ -69,6 +69,17 @@ export function findProject(request: ProjectRequest, onProgress: OnProgress): St
   };
 }
 
+/** Whether `findProject` has files without being given any. */
+export function hasDefaultFiles({ variables = {} }: ProjectRequest): boolean {
+  try {
+    findProject({ variables: { ...variables, COMPOSE_ENV_FILES: "" }, name: "any" }, () => undefined);
+    return true;
+  } catch (error) {
+    // `findProject` reports any other problem.
+    return !isSwarmError(error, "NotFound");
+  }
+}
+
 /** Python's virtual environments are often directories with this name. */
 function dotEnv(beside: string, env: Variables): readonly string[] {
   const path = join(dirname(beside), ".env");
@@ -96,9 +107,10 @@ function defaultFiles(onProgress: OnProgress): readonly string[] {
   for (let directory = resolve(); ; directory = dirname(directory)) {
     const found = firstOf(directory, FILE_NAMES);
     if (found.length > 0) return [...found, ...firstOf(directory, OVERRIDE_NAMES)];
-    if (dirname(directory) === directory)
-      throw notFound(
-        `no compose.yaml or docker-compose.yml in ${resolve()} or its parents: name a Compose file with -f`,
-      );
+    if (dirname(directory) === directory) throw noProjectHere();
   }
+}
+
+export function noProjectHere(): SwarmError {
+  return notFound(`no compose.yaml or docker-compose.yml in ${resolve()} or its parents: name a Compose file with -f`);
 }

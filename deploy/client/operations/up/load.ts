@@ -10,6 +10,7 @@ import { INACTIVE } from "../../../docker/compose/types.ts";
 import { withChosenBuilds } from "../../../docker/compose/up/builds.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { type PromotedStack, withEarlierPromotions, withImagesFrom } from "../promotion/apply.ts";
+import { newPrivileges } from "../settings/change.ts";
 import { consentedBuilds } from "../stack/build-consent.ts";
 import { deployedServices } from "../stack/deployed.ts";
 import { loadStack, readProject } from "../stack/load.ts";
@@ -49,6 +50,7 @@ export async function loadForUp(
   const converted = loadStack({ ...request, build }, onProgress, scope);
   const binds = scanned && (await withPerNodeSeeds(scanned, converted.spec, { ...scope, deployed }));
   reportWarnings(onProgress, scope.notes.lines());
+  for (const line of newPrivileges(converted.spec, request.recalled)) obstacles.add(undefined, line);
   const own = { ...converted, deployed: deployed.map(({ spec }) => spec) };
   const promoted = obstacles.attempt(() =>
     request.imagesFrom === undefined

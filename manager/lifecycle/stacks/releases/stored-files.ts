@@ -17,6 +17,7 @@ import {
 } from "../../../../proto/model/service/stack-versions.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { driftOf } from "../plan/drift.ts";
+import { settingsOf } from "../project/record.ts";
 import { releasesOf } from "./history.ts";
 
 const NO_BYTES = new Uint8Array(0);
@@ -80,6 +81,7 @@ export function getStackVersions(view: ReadTx, { number, stack }: StackVersionsR
   return {
     versions: versions.map((version) => ({ ...version, ...omitted(version.omission), services: [] })),
     current: current?.number ?? 0,
+    settings: settingsOf(view, stack),
     source: requested?.source ?? NO_BYTES,
     differences: current?.omission === Omission.NONE && !isDeploying ? driftOf(view, current) : [],
   };

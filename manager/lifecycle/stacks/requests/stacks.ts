@@ -50,6 +50,7 @@ import { returningReleases } from "../plan/rolled-back.ts";
 import { belongsTo, labelled, membersOf } from "../../services/ownership/stack-members.ts";
 import { planStack } from "../plan/plan.ts";
 import { checkProject, claimStack } from "../project/claim.ts";
+import { checkSettings, preserveSettings, proposeSettings } from "../project/settings.ts";
 import { nextDeployment, submitDeployment } from "./submit.ts";
 import { checkVolumeDrivers } from "../plan/volume-drivers.ts";
 import { checkDeployVariables, putVariables } from "../variables/record.ts";
@@ -92,6 +93,7 @@ export async function* deployStack(
   const real = deps.store.view();
   checkName({ path: "stack name", value: sent.name });
   checkNumber({ path: "timeout_ms", value: options.timeoutMs }, { min: 0, max: TIMEOUT_MAX_MS });
+  checkSettings(options.settings);
   const logins = checkedCredentials(options.logins?.logins ?? [], deps.random, context);
   const info = deploymentMetadata(deps, options, context);
   const claim = { ...info, project: options.project, isRemoval: false };
@@ -163,6 +165,7 @@ export async function* deployStack(
     const accept = (tx: WriteTx): void => {
       // A large deployment is stored in several transactions, and another stack's may have come between them.
       claimStack(tx, claim);
+      proposeSettings(tx, { ...info, settings: options.settings, specs });
       checkDeployVariables(tx, options);
       const { variables } = options.variables ?? {};
       if (variables !== undefined)
@@ -214,6 +217,7 @@ export async function removeStack(deps: StackDeps, request: StackRequest, contex
   if (deploymentOf(store.view(), info) === undefined)
     await submitDeployment(store, (tx) => {
       claimStack(tx, { ...info, project: request.project, isRemoval: true });
+      preserveSettings(tx, info);
       if (request.expire === true) expireNow(tx, info);
       const command = request.expire === true ? "stack expire" : "stack rm";
       const keepsData = !hasExpired(expiryOf(tx, stack));

@@ -254,3 +254,21 @@ test("a deployer whose credential is revoked while their image is verified creat
   const context = { ...LOCAL, caller: { kind: "user", keyHash: "key" } } as never;
   await assert.rejects(control.createService({ spec: service() }, context), { code: "Unauthenticated" });
 });
+
+test("the grant images-from gives the images that a stack runs now, and nothing else of it", async (t) => {
+  const images = await openImages(t);
+  const { bench, open } = images;
+  const [running, other] = ["a", "b"].map((letter) => ({ image: `${open.host}/api:1`, imageDigest: digestOf(letter) }));
+  await bench.createAsAdmin(service(running, {}, { name: "bank_api", labels: BANK }));
+  const read = (stack: string) => images.ci().getStackImages({ stack }, LOCAL);
+  for (const stack of ["bank", "missing"]) await assertDenied(read(stack), /without the grant images-from=/);
+  await assertDenied(run(images, { ...running }), /grant image=/);
+  bench.changeUser({ allow: ["images-from=bank"] });
+  await assertDenied(run(images, { ...other }), /grant image=/);
+  assert.equal(await run(images, { ...running }), digestOf("a"));
+  bench.fake.settle();
+  const response = await read("bank");
+  assert.equal(response.images.find((each) => each.service === "api")?.digest, digestOf("a"));
+  assert.doesNotMatch(JSON.stringify(response), /1234/);
+  await assertDenied(bench.ci.getStackVersions({ stack: "bank", number: 0 }, LOCAL), /no access to stack bank/);
+});
