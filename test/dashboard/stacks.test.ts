@@ -108,7 +108,7 @@ test("edits outlast navigation and a lost connection, and replace another user's
   await shown("was replaced while you were editing");
   assert.equal(await stored("blog"), `${IDLE}# theirs\n`);
   await button("Back").click();
-  await shown("deployed version 2 while you were editing");
+  await shown("deployed release 2 while you were editing");
   assert.ok(await button("Review").isDisabled());
   await checkPage(page);
   await button("Continue with my file").click();
@@ -116,14 +116,40 @@ test("edits outlast navigation and a lost connection, and replace another user's
   assert.equal(await stored("blog"), `${IDLE}# mine\n`);
 });
 
-test("an earlier version is deployed again", async () => {
-  await page.goto("/stacks/blog/file");
-  await follow("Version 2");
+test("an earlier file is deployed with a message, a release is rolled back, and a variable is stored", async () => {
+  await page.goto("/stacks/blog/releases");
+  await follow("Release 2");
   await shown("# theirs");
   await checkPage(page);
-  await follow("Deploy this version");
+  await follow("Deploy this file");
+  await page.getByLabel("Message").fill(HOSTILE);
   await submit();
   assert.equal(await stored("blog"), `${IDLE}# theirs\n`);
+  await deploy("blog", `${IDLE}    hostname: wrong\n`);
+  await page.goto("/stacks/blog/releases");
+  await shown(HOSTILE);
+  await checkPage(page);
+  await button("Roll back to 4").click();
+  await button("Review", dialog).click();
+  await shown("data is not rolled back");
+  await button("Roll back", dialog).click();
+  await shown("Finished");
+  await shown("Undone by 6");
+  assert.doesNotMatch(await lab.run("service", "inspect", "--pretty", "blog_web"), /wrong/);
+  await button("Close", dialog).click();
+  await follow("Variables");
+  await button("Add variable").click();
+  await dialog.getByLabel("Name").fill("KEY");
+  await dialog.getByLabel("Value").fill("hunter2");
+  await button("Review", dialog).click();
+  await button("Save", dialog).click();
+  await shown("Finished");
+  await button("Close", dialog).click();
+  await button("Show KEY").waitFor();
+  assert.doesNotMatch(await page.content(), /hunter2/);
+  await button("Show KEY").click();
+  await shown("hunter2");
+  await checkPage(page);
 });
 
 test("a cancelled deploy is rolled back, and its file can be corrected", async () => {

@@ -4,8 +4,10 @@ import type { Stream, View } from "./common.ts";
 import type { CreateFileAction, SetFileAction } from "./files.ts";
 import type { CancelOperationAction } from "./operations.ts";
 import type { Failure } from "./protocol.ts";
+import type { PromoteStackAction, RollbackStackAction } from "./releases.ts";
 import type { StackAction } from "./stack-files.ts";
 import type { UserAccessAction, UserEdit } from "./users.ts";
+import type { VariableAction } from "./variables.ts";
 import type { VolumeAction } from "./volumes.ts";
 
 export type Limit = "limit-cpu" | "limit-memory" | "limit-pids" | "reserve-cpu" | "reserve-memory";
@@ -85,6 +87,9 @@ export type Action =
   | NodeAction
   | CancelOperationAction
   | StackAction
+  | RollbackStackAction
+  | PromoteStackAction
+  | VariableAction
   | UserEdit
   | UserAccessAction
   | VolumeAction;

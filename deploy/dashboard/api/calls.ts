@@ -8,6 +8,7 @@ import type { OperationViews } from "./operations.ts";
 import type { OverviewViews } from "./overview.ts";
 import type { PermissionViews } from "./permissions.ts";
 import type { ReadinessStreams, ReadinessViews } from "./readiness.ts";
+import type { ReleaseViews } from "./releases.ts";
 import type { ResourceStreams, ResourceViews } from "./resources.ts";
 import type { RouteViews } from "./routes.ts";
 import type { ServiceViews } from "./services.ts";
@@ -18,6 +19,7 @@ import type { TaskStreams, TaskViews } from "./task.ts";
 import type { TimelineStreams, TimelineViews } from "./timeline.ts";
 import type { UsageViews } from "./usage.ts";
 import type { UserViews } from "./users.ts";
+import type { VariableStreams, VariableViews } from "./variables.ts";
 import type { VolumeStreams, VolumeViews } from "./volumes.ts";
 
 export type Views = ActionViews &
@@ -27,6 +29,7 @@ export type Views = ActionViews &
   OverviewViews &
   PermissionViews &
   ReadinessViews &
+  ReleaseViews &
   ResourceViews &
   RouteViews &
   ServiceViews &
@@ -37,6 +40,7 @@ export type Views = ActionViews &
   TimelineViews &
   UsageViews &
   UserViews &
+  VariableViews &
   VolumeViews;
 
 export type Streams = ActionStreams &
@@ -47,4 +51,5 @@ export type Streams = ActionStreams &
   StackFileStreams &
   TaskStreams &
   TimelineStreams &
+  VariableStreams &
   VolumeStreams;

@@ -1,6 +1,6 @@
 // A stack's stored files, and the actions on a stack.
 
-import type { Status, Stream, View } from "./common.ts";
+import type { Stream, View } from "./common.ts";
 
 export const STACK_FILE_BYTES_MAX: number = 512 * 1024;
 /** The name of a file that was pasted or piped. */
@@ -18,6 +18,8 @@ export interface DeployAction {
   /** One NAME=VALUE per line. */
   readonly variables: string;
   readonly prune: boolean;
+  /** Describes the release. */
+  readonly message?: string;
   /** The stored version that the files are an edit of. */
   readonly version?: number | undefined;
   /** Repeats that version's `--allow`. */
@@ -35,15 +37,6 @@ export interface StopAction {
 
 export type StackAction = DeployAction | StopAction;
 
-export interface VersionRow {
-  readonly number: number;
-  readonly author: string;
-  readonly atMs: number;
-  readonly status: Status;
-  /** Why it has no file. */
-  readonly missing: string | undefined;
-}
-
 export interface VersionSource {
   readonly number: number;
   readonly files: readonly StackText[];
@@ -56,10 +49,12 @@ export interface VersionSource {
 
 export interface StackFiles {
   readonly hasServices: boolean;
-  /** Newest first. */
-  readonly versions: readonly VersionRow[];
   /** The last version that was deployed completely, or 0. */
   readonly current: number;
+  /** The user who deployed it. */
+  readonly author: string | undefined;
+  /** Why the requested version has no file. */
+  readonly missing: string | undefined;
   /** How the running stack differs from that version. */
   readonly differences: readonly string[];
   readonly source?: VersionSource | undefined;

@@ -11,6 +11,7 @@ import { OVERVIEW_VIEWS } from "./views/overview.ts";
 import { PERMISSION_VIEWS } from "./views/permissions.ts";
 import { nodeFailure } from "./views/nodes/whatif.ts";
 import { READINESS_STREAMS, READINESS_VIEWS } from "./views/readiness.ts";
+import { RELEASE_VIEWS } from "./views/releases.ts";
 import { RESOURCE_STREAMS, RESOURCE_VIEWS } from "./views/resources.ts";
 import { ROUTE_VIEWS } from "./views/routes.ts";
 import { SERVICE_VIEWS } from "./views/services.ts";
@@ -20,6 +21,7 @@ import { TASK_STREAMS, TASK_VIEWS } from "./views/task.ts";
 import { TIMELINE_STREAMS, TIMELINE_VIEWS } from "./views/timeline.ts";
 import { USAGE_VIEWS } from "./views/usage.ts";
 import { USER_VIEWS } from "./views/users.ts";
+import { VARIABLE_STREAMS, VARIABLE_VIEWS } from "./views/variables.ts";
 import { VOLUME_STREAMS, VOLUME_VIEWS } from "./views/volumes.ts";
 
 /** The status view comes from the feed itself, because it must work without the cluster's state. */
@@ -31,6 +33,7 @@ export const VIEWS: ViewHandlers<Omit<Views, "status">> = {
   ...OVERVIEW_VIEWS,
   ...PERMISSION_VIEWS,
   ...READINESS_VIEWS,
+  ...RELEASE_VIEWS,
   ...RESOURCE_VIEWS,
   ...ROUTE_VIEWS,
   ...SERVICE_VIEWS,
@@ -40,6 +43,7 @@ export const VIEWS: ViewHandlers<Omit<Views, "status">> = {
   ...TIMELINE_VIEWS,
   ...USAGE_VIEWS,
   ...USER_VIEWS,
+  ...VARIABLE_VIEWS,
   ...VOLUME_VIEWS,
 };
 
@@ -52,5 +56,6 @@ export const STREAMS: StreamHandlers<Streams> = {
   ...STACK_FILE_STREAMS,
   ...TASK_STREAMS,
   ...TIMELINE_STREAMS,
+  ...VARIABLE_STREAMS,
   ...VOLUME_STREAMS,
 };

@@ -52,7 +52,7 @@ const NAMES_MAX = 5;
 
 /** Sorted by name. Undefined if the stack stores none, and so uses the local .env. */
 export async function listStackVariables(
-  client: OperationClient,
+  client: Pick<OperationClient, "clock" | "control" | "signal">,
   { name, showValues = false }: ValueOptions & { readonly name: string },
 ): Promise<readonly { readonly name: string; readonly value?: string }[] | undefined> {
   const { variables } = await readVariables(client, { name });

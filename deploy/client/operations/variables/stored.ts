@@ -23,7 +23,10 @@ export interface VariablesOptions {
 
 type Named = VariablesOptions & { readonly name: string };
 
-export async function readVariables(client: OperationClient, request: Named): Promise<GetStackVariablesResponse> {
+export async function readVariables(
+  client: Pick<OperationClient, "clock" | "control" | "signal">,
+  request: Named,
+): Promise<GetStackVariablesResponse> {
   const { envFrom, name } = request;
   // An unset variable in a script must not deploy the local .env instead.
   if (envFrom === "") throw invalid("--env-from is empty: pass the name of a stack");

@@ -13,7 +13,10 @@ import { MAINTENANCE_MODE } from "./service/maintenance-mode.ts";
 import { REMOVE_SERVICE } from "./service/remove.ts";
 import { CANCEL_DEPLOY } from "./stack/cancel.ts";
 import { DEPLOY } from "./stack/deploy.ts";
+import { PROMOTE_STACK } from "./stack/promote.ts";
 import { REMOVE_STACK } from "./stack/remove.ts";
+import { ROLLBACK_STACK } from "./stack/rollback.ts";
+import { STACK_VARIABLE } from "./stack/variable.ts";
 import { VOLUME_BACKUP } from "./volume/backup.ts";
 import { VOLUME_FAILOVER } from "./volume/failover.ts";
 import { VOLUME_MOVE } from "./volume/move.ts";
@@ -50,6 +53,9 @@ export const HANDLERS: Readonly<Record<Action["kind"], ActionHandler<Action>>> =
   "cancel-deploy": CANCEL_DEPLOY,
   "remove-stack": REMOVE_STACK,
   deploy: DEPLOY,
+  "rollback-stack": ROLLBACK_STACK,
+  "promote-stack": PROMOTE_STACK,
+  "stack-variable": STACK_VARIABLE,
   "user-create": USER_EDIT,
   "user-update": USER_EDIT,
   "user-suspend": USER_ACCESS,

@@ -6,8 +6,7 @@ import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { withStoredVariables } from "../../../client/operations/variables/stored.ts";
 import { loadStack } from "../../../client/operations/stack/load.ts";
 import { localInputNotes, textsOf } from "../../../client/operations/stack/redeploy.ts";
-import { type DeployedVersion, differenceLines, stackVersions } from "../../../client/operations/stack/versions.ts";
-import type { Status } from "../../api/common.ts";
+import { differenceLines, stackVersions } from "../../../client/operations/stack/versions.ts";
 import type { StackFileStreams, StackFileViews, StackFiles } from "../../api/stack-files.ts";
 import { operationClient } from "../actions/client.ts";
 import { malformed } from "../actions/fields.ts";
@@ -19,13 +18,6 @@ import { latestDeployments } from "../../../client/queries/snapshot.ts";
 import { stackServices } from "./stacks.ts";
 
 const DIFFERENCES_MAX = 50;
-const OUTCOMES: Readonly<Record<DeployedVersion["outcome"], Status>> = {
-  deploying: { tone: "busy", label: "Deploying" },
-  complete: { tone: "neutral", label: "Replaced" },
-  "rolled back": { tone: "error", label: "Rolled back" },
-  cancelled: { tone: "neutral", label: "Cancelled" },
-  failed: { tone: "error", label: "Failed" },
-};
 
 export const STACK_FILE_VIEWS: ViewHandlers<StackFileViews> = {
   stackFiles: {
@@ -79,11 +71,9 @@ async function stackFiles(
   const { length: omitted } = differences.splice(DIFFERENCES_MAX);
   return {
     hasServices: stackServices(snapshot, name).length > 0,
-    versions: stored.versions.map(({ isCurrent, outcome, ...row }) => ({
-      ...row,
-      status: isCurrent ? { tone: "ok", label: "Current" } : OUTCOMES[outcome],
-    })),
     current,
+    author: stored.versions.find(({ isCurrent }) => isCurrent)?.author,
+    missing: stored.versions.find(({ number }) => number === version)?.missing,
     differences: omitted === 0 ? differences : [...differences, `and ${omitted} more`],
     source: source && {
       number: version,

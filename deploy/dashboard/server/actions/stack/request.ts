@@ -12,6 +12,7 @@ import { Obstacles } from "../../../../docker/compose/notes.ts";
 import { type DeployAction, STACK_FILE_BYTES_MAX, UNNAMED } from "../../../api/stack-files.ts";
 import type { CliCommand } from "../command.ts";
 import { type Fields, VALUE_BYTES_MAX, fieldsOf, list, malformed, text } from "../fields.ts";
+import { messageWords } from "./release.ts";
 
 export interface Deploy extends DeployAction {
   /** How the edited version was deployed. It comes from the managers, never from the page. */
@@ -32,6 +33,7 @@ export function parseDeploy(fields: Fields): DeployAction {
     files,
     variables: text(fields["variables"], "list of variables", VALUE_BYTES_MAX),
     prune: fields["prune"] === true,
+    message: text(fields["message"] ?? "", "message"),
     allow: fields["allow"] === true,
     ignore: text(fields["ignore"] ?? "", "list of settings"),
     version: versionNumber(fields["version"]),
@@ -48,7 +50,7 @@ export async function withBase(client: OperationClient, action: DeployAction): P
   if (action.version === undefined) return action;
   const { source } = await stackVersions(client, { name: action.stack, version: action.version });
   if (source === undefined)
-    throw notFound(`version ${action.version} of stack ${action.stack} is no longer stored: deploy with the CLI`);
+    throw notFound(`release ${action.version} of stack ${action.stack} is no longer stored: deploy with the CLI`);
   // `requestOf` reports an invalid line.
   const variables = new Obstacles().attempt(() => variablesIn(action.variables));
   return { ...action, base: { ...source, up: isForUp(source, variables), files: [] } };
@@ -64,6 +66,7 @@ export function requestOf({
   base,
   files,
   ignore = "",
+  message,
   prune,
   replaces,
   stack,
@@ -73,6 +76,7 @@ export function requestOf({
     ...(base && { ...redeployOf(base), allow: allow === true ? privilegesOf(base) : [] }),
     ignore: [...new Set([...(base?.ignore ?? []), ...(ignore.match(/[^\s,]+/g) ?? [])])],
     name: stack,
+    message: message || undefined,
     texts: files,
     variables: variablesIn(variables),
     prune,
@@ -90,6 +94,7 @@ export function deployCommand(action: Deploy): CliCommand {
     ...allow.map((privilege) => `--allow=${privilege}`),
     ...ignore.map((setting) => `--ignore=${setting}`),
     ...(resolveImage === undefined ? [] : [`--resolve-image=${resolveImage}`]),
+    ...messageWords(action.message),
     ...(action.prune ? [up ? "--remove-orphans" : "--prune"] : []),
   ];
   return {

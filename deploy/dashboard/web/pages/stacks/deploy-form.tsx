@@ -98,6 +98,12 @@ export function DeployForm({ action, onDiscard, onEdit, onSubmit, onVariables, s
           value={action.ignore ?? ""}
           onInput={(ignore) => onEdit({ ignore })}
         />
+        <Field
+          label="Message"
+          hint="Optional. The list of releases shows it."
+          value={action.message ?? ""}
+          onInput={(message) => onEdit({ message })}
+        />
         {option("prune", "Remove the stack's services that are not in this file")}
         {allow.length > 0 && option("allow", `Allow these privileges: ${allow.join(", ")}`)}
         {obstacle !== undefined && <Notice tone="error">{obstacle}</Notice>}
@@ -118,9 +124,8 @@ function Replaced({
   stack,
   stored,
 }: Pick<DeployFormProps, "onEdit"> & { readonly stack: string; readonly stored: StackFiles }): VNode {
-  const { current, source, versions } = stored;
-  const author = versions.find(({ number }) => number === current)?.author;
-  const event = author === undefined ? "The stack was removed" : `${author} deployed version ${current}`;
+  const { author, current, source } = stored;
+  const event = author === undefined ? "The stack was removed" : `${author} deployed release ${current}`;
   return (
     <Notice tone="warning" title={`${event} while you were editing`}>
       <div class="rows">

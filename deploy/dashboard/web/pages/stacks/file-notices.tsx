@@ -14,7 +14,7 @@ export function fileLabel({ name }: StackText, all: readonly StackText[]): strin
   return all.length === 1 ? "Stack file" : `Stack file ${name}`;
 }
 
-export function FileNotices({ current, differences, hasServices, source }: StackFiles): VNode {
+export function FileNotices({ current, differences, hasServices, missing, source }: StackFiles): VNode {
   const inputs = (isKept: boolean, title: string): VNode | false => {
     const texts = source?.localInputs.filter((each) => each.isKept === isKept).map(({ text }) => text) ?? [];
     return (
@@ -28,17 +28,17 @@ export function FileNotices({ current, differences, hasServices, source }: Stack
   return (
     <>
       {source === undefined && hasServices && (
-        <Notice tone="neutral" title="No file is stored">
+        <Notice tone="neutral" title={`No file is stored${missing === undefined ? "" : ` (${missing})`}`}>
           Paste the stack's Compose file into the editor, or deploy it with tsswarm stack deploy. Both store the file.
         </Notice>
       )}
       {source !== undefined && current > 0 && source.number !== current && (
-        <Notice tone="neutral" title={`This is version ${source.number}. The current one is ${current}.`}>
+        <Notice tone="neutral" title={`This is release ${source.number}. The current one is ${current}.`}>
           Deploying it does not bring back earlier data or earlier values of secrets.
         </Notice>
       )}
       {differences.length > 0 && (
-        <Notice tone="warning" title={`The running stack differs from version ${current}`}>
+        <Notice tone="warning" title={`The running stack differs from release ${current}`}>
           <div class="rows">
             <p>A deploy can undo these changes, unless you add them to the file.</p>
             <pre>{differences.join("\n")}</pre>

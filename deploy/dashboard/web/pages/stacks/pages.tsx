@@ -19,8 +19,16 @@ import { DeployLink, StackButtons } from "./buttons.tsx";
 import { Deployment, DeploymentLine } from "./deployment.tsx";
 import { useDrafts } from "./drafts.ts";
 import { FileTab } from "./file-tab.tsx";
+import { ReleasesTab } from "./releases-tab.tsx";
+import { VariablesTab } from "./variables-tab.tsx";
 
 const SERVICES_MAX = 20;
+/** History does not have what these show. */
+const PRESENT_TABS = [
+  { key: "releases", label: "Releases", Content: ReleasesTab },
+  { key: "file", label: "File", Content: FileTab },
+  { key: "variables", label: "Variables", Content: VariablesTab },
+] as const;
 const COLUMNS: readonly Column<StackRow>[] = [
   {
     title: "Stack",
@@ -141,8 +149,9 @@ function ServiceLinks({ services }: StackRow): VNode {
 export function StackPage({ name, tab }: { readonly name: string; readonly tab: string }): VNode {
   const view = useView("stack", { stack: name });
   const isPast = usePastTime() !== undefined;
-  const [main, file, logs] = [pathOf("stacks", name), pathOf("stacks", name, "file"), pathOf("stacks", name, "logs")];
-  const isFile = tab === "file" && !isPast;
+  const [main, logs] = [pathOf("stacks", name), pathOf("stacks", name, "logs")];
+  const present = isPast ? [] : PRESENT_TABS.map((each) => ({ ...each, to: pathOf("stacks", name, each.key) }));
+  const chosen = present.find(({ key }) => key === tab);
   const urls = useUrls();
   const sites = sitesOf(view.value?.services ?? []);
   return (
@@ -179,15 +188,11 @@ export function StackPage({ name, tab }: { readonly name: string; readonly tab: 
           ) : (
             <>
               <Tabs
-                current={isFile ? file : tab === "logs" ? logs : main}
-                tabs={[
-                  { label: "Services", to: main },
-                  ...(isPast ? [] : [{ label: "File", to: file }]),
-                  { label: "Logs", to: logs },
-                ]}
+                current={chosen?.to ?? (tab === "logs" ? logs : main)}
+                tabs={[{ label: "Services", to: main }, ...present, { label: "Logs", to: logs }]}
               />
-              {isFile ? (
-                <FileTab stack={name} />
+              {chosen !== undefined ? (
+                <chosen.Content stack={name} />
               ) : tab === "logs" && stack.services.length > 0 ? (
                 <Logs stack={stack.name} services={stack.services.map((service) => service.name)} />
               ) : (

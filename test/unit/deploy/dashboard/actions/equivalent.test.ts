@@ -39,7 +39,14 @@ const ACTIONS: readonly Action[] = [
   { kind: "drain", node: "w1" },
   { kind: "activate", node: "w1" },
   { kind: "deploy", stack: "shop", files: [{ name: "stdin", text: file }], variables: "TAG=1", prune: false },
-  { kind: "deploy", stack: "shop", files: [{ name: "stdin", text: file }], variables: "TAG=1", prune: true },
+  {
+    kind: "deploy",
+    stack: "shop",
+    files: [{ name: "stdin", text: file }],
+    variables: "TAG=1",
+    prune: true,
+    message: "fix it",
+  },
 ];
 
 /** A shell splits the command, as it does for a user who pastes it. */

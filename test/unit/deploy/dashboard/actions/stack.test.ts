@@ -147,7 +147,7 @@ test("a service's rollback that ends backups needs its name typed, and then conf
 
 test("an edit is not planned without the variables and options of its version", async () => {
   const items = await daemonWith().serve({ ...deployOf(WEB), version: 1 });
-  assert.match(JSON.stringify(items.at(-1)), /version 1 of stack shop is no longer stored/);
+  assert.match(JSON.stringify(items.at(-1)), /release 1 of stack shop is no longer stored/);
 });
 
 test("the dry runs of `up` do not make a rejected deploy count as accepted", async () => {
