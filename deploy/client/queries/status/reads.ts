@@ -98,7 +98,11 @@ export async function readReports(client: Reader, state: Promise<Snapshot>): Pro
     const answered = new Set(messages.flatMap(({ figures, nodeId }) => (figures.length > 0 ? nodeId : [])));
     const silent = messages.length === 0 ? [] : up.filter(({ id }) => !answered.has(id));
     return {
-      ...{ nodes, routing, alerts, operations, releases },
+      nodes,
+      routing,
+      alerts,
+      operations,
+      releases,
       stats: messages.length === 0 ? undefined : aggregateStats(messages, STATS),
       unknown: [
         ...unknown.filter(({ what }) => what !== "stats" || messages.length === 0),
