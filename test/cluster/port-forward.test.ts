@@ -65,6 +65,12 @@ test("cp copies directories and archives in both directions", async () => {
   assert.match((await lab.tsswarm("m2", ["cp", "none:/x", "-"])).stderr, /No such container: none/);
 });
 
+test("a deployer uses short names through a context", async () => {
+  await dev.ok(
+    "tsswarm exec -p shop web test -d /tmp/a; tsswarm cp -p shop web:/etc/hostname name; tsswarm logs -p shop",
+  );
+});
+
 test("a reader that closes its pipe early does not fail a script", async () => {
   await dev.ok("tsswarm cp shop_web.1:/tmp/a - | head -c 1; tsswarm service ls | true");
 });

@@ -44,7 +44,8 @@ export async function runInService(context: Context, { args, flags, ref: name }:
   } catch (error) {
     if (!isSwarmError(error) || context.signal.aborted) throw error;
     inform(context, `tsswarm: ${failureText(error)}`);
-    return context.exit(RUN_FAILED);
+    context.exit(RUN_FAILED);
+    return;
   }
   if (isJob(service.spec) && !isOneOff(service.spec) && args.length + Object.keys(overrides).length === 0)
     return runJobNow(context, service, detach);

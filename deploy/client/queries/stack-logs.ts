@@ -38,7 +38,10 @@ export async function* stackLogs(
   const client = { ...parent, signal: reading.signal };
   try {
     const ids = await loggingServices(client, stack);
-    if (!selection.follow) return yield* inOrder(ids.map((id) => serviceLogs(client, id, selection)));
+    if (!selection.follow) {
+      yield* inOrder(ids.map((id) => serviceLogs(client, id, selection)));
+      return;
+    }
     const merged = new MergedStream<LogsMessage>();
     const known = new Set(ids);
     for (const id of ids) merged.add(serviceLogs(client, id, selection));

@@ -80,7 +80,11 @@ export interface ContainerDetails {
   readonly Id: string;
   readonly Name: string;
   readonly State: { readonly Running: boolean; readonly Paused: boolean; readonly Restarting: boolean };
-  readonly Config: { readonly Tty: boolean; readonly OpenStdin: boolean };
+  readonly Config: {
+    readonly Tty: boolean;
+    readonly OpenStdin: boolean;
+    readonly Labels?: Readonly<Record<string, string>> | null;
+  };
   readonly HostConfig: { readonly AutoRemove: boolean };
   readonly NetworkSettings: {
     readonly Ports: Readonly<

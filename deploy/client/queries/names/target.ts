@@ -25,6 +25,7 @@ export interface TargetRequest extends NameRequest {
 
 /** A container must stay usable without a leader, so the cluster gets this long to claim its name. */
 const RIVAL_MS = 2_000;
+const SERVICE_ID_LABEL = "com.docker.swarm.service.id";
 
 export async function findTarget(client: OperationClient, request: TargetRequest): Promise<Target> {
   const { ref, stack } = request;
@@ -48,6 +49,8 @@ export async function findTarget(client: OperationClient, request: TargetRequest
   if (matches?.[0] !== undefined) {
     // A name such as "db" is the prefix of a container's ID only by chance.
     if (!isNamed) return findInCluster(client, request);
+    // With Compose's container_name, a task's container often has the short name of its service.
+    if (matches.length === 1 && container.Config.Labels?.[SERVICE_ID_LABEL] === matches[0].service.id) return found;
     throw ambiguous(ref, [choice, ...matches.map((each) => serviceChoice(ref, each))]);
   }
   const task =

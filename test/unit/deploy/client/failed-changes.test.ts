@@ -27,7 +27,11 @@ async function run(cluster: UpdateCluster, line: string, onTick?: () => unknown)
     const log = [{ data: Buffer.from("no DATABASE_URL") }];
     yield await Promise.resolve({ capsules: [{ capsule: { taskName: "web.1", log } }] });
   };
-  const setup = { control: { ...cluster.client, capsules }, clock, now: () => cluster.fake.nowMs };
+  const setup = {
+    control: { ...cluster.client, capsules, logs: () => ReadableStream.from([]) },
+    clock,
+    now: () => cluster.fake.nowMs,
+  };
   const outcome = await runCommand(line.split(" "), setup as Parameters<typeof runCommand>[1]);
   cluster.pass(30);
   return outcome;

@@ -44,7 +44,7 @@ const ROWS: readonly Row[] = [
   ["volume move data w2", "detaches", "volume/move"],
   ["volume failover data", "fails", "volume/failover"],
   ["volume backup data", "fails", "volume/backup"],
-  ["volume backup --cluster-state", "fails"],
+  ["system backup", "fails"],
   ["volume destination check disk", "fails"],
   ["volume destination prune disk", "fails"],
   ["volume destination unlock disk", "fails"],
@@ -62,7 +62,7 @@ const ROWS: readonly Row[] = [
   ["swarm update --dashboard-route example.com", "fails"],
   ["system restore -", "fails", "system/wait", "system/restore"],
   ["system restore --apply", "fails"],
-  ["system recover", "fails", "system/recover", "system/recover-start"],
+  ["system restore --rebuild", "fails", "system/recover", "system/recover-start"],
   ["operation wait", "fails", "operation/follow"],
   ["operation wait move-1", "fails", "operation/wait"],
   ["operation cancel move-1", "fails"],
@@ -197,6 +197,15 @@ test("every file that waits through follow.ts has a row", () => {
       /\b(follow|poll|retry|watch)\b[^;]*\} from "[^"]*\/follow\.ts"/.test(text.replace(/^\/\/.*/gm, "")),
     )
     .map(({ path }) => path.replace(/^deploy\/(client\/operations\/)?|\.ts$/g, ""));
-  // These two carry streams, so port-forward.test.ts and service-run.test.ts cover their outages.
-  assert.deepEqual(users.sort(), [...ROWS.flatMap(([, , ...files]) => files), "task/forwarder", "service/run"].sort());
+  // These carry streams or need a job, so they are tested in files of their own.
+  assert.deepEqual(
+    users.sort(),
+    [
+      ...ROWS.flatMap(([, , ...files]) => files),
+      "task/forwarder",
+      "service/run",
+      "service/job-run",
+      "client/queries/stack-logs",
+    ].sort(),
+  );
 });

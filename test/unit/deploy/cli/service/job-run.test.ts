@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
-import { SwarmError } from "../../../../../proto/base/errors.ts";
+import { SwarmError, unavailable } from "../../../../../proto/base/errors.ts";
 import { LogsMessage } from "../../../../../proto/gen/control.ts";
 import { wantsToRun } from "../../../../../proto/model/task/state.ts";
 import { type CommandSetup, runCommand } from "../../../../support/cli/run-command.ts";
@@ -33,7 +33,7 @@ async function job(t: TestContext, flags: string) {
   await setTimeout(100);
   const active = () =>
     fake.tasksOf(cluster.service("nightly").id).filter(({ desiredState }) => wantsToRun(desiredState));
-  return { active, cluster, run };
+  return { active, cluster, control, run };
 }
 
 for (const way of WAYS) {
@@ -98,4 +98,15 @@ test("service run does not end a run in progress, and detaches only from a job a
   assert.match((await run("service run nightly")).err, /job nightly is already running/);
   assert.match((await run("service run -d nightly ls")).err, /--detach is only for running a job/);
   assert.equal(cluster.service("nightly").jobStatus?.iteration, 1);
+});
+
+test("a leader change at the end of a run does not change its result", async (t) => {
+  const { cluster, control, run } = await job(t, `${YEARLY} once:1`);
+  let calls = 0;
+  const listTasks: typeof cluster.client.listTasks = (...call) => {
+    if (calls++ === 0) throw unavailable("the leader changed");
+    return cluster.client.listTasks(...call);
+  };
+  const { code, out } = await run("service update -q --force nightly", { control: { ...control, listTasks } });
+  assert.deepEqual([code, out, calls], [0, "nightly\n", 2]);
 });

@@ -24,6 +24,7 @@ async function shop(t: TestContext) {
   process.chdir(project.dir);
   t.after(() => process.chdir(before));
   const containers: string[] = [];
+  const labels: Record<string, string> = {};
   const requests: LogsRequest[] = [];
   async function* answer(frames: AsyncIterable<StreamFrame>): AsyncGenerator<StreamFrame> {
     for await (const { frame } of frames) {
@@ -54,14 +55,14 @@ async function shop(t: TestContext) {
     if (ref === undefined) return { status: 409, message: "reached the container" };
     const name = containers.find((each) => each === ref || CONTAINER_ID.startsWith(ref));
     if (name === undefined) return { status: 404, message: `No such container: ${ref}` };
-    return { Id: CONTAINER_ID, Name: `/${name}`, Config: {} };
+    return { Id: CONTAINER_ID, Name: `/${name}`, Config: { Labels: labels } };
   };
   const run = (line: string, setup: CommandSetup = {}) => runCommand(line.split(" "), { control, engine, ...setup });
   const says = async (line: string, setup?: CommandSetup) => {
     const { code, err, out } = await run(line, setup);
     return code === 0 ? out : `failed: ${err}`;
   };
-  return { containers, control, fake, project, requests, run, says };
+  return { containers, fake, labels, project, requests, run, says };
 }
 
 test("exec, cp, logs and why take a service by its full or short name, and a slot", async (t) => {
@@ -111,6 +112,14 @@ test("a name with two meanings is rejected, and each form that the error offers 
   fake.settle();
   assert.match(await says("exec db true"), /for service shop_db, use shop_db; for service db, use plain/);
   assert.equal(await says("exec plain true"), "db.1");
+});
+
+test("a task's container that has its service's short name is not ambiguous", async (t) => {
+  const { containers, labels, project, says } = await shop(t);
+  containers.push("db", "web");
+  labels["com.docker.swarm.service.id"] = project.cluster.service("shop_db").id;
+  assert.match(await says("exec db true"), /reached the container/);
+  assert.match(await says("exec web true"), /ambiguous/);
 });
 
 test("a container's name works on a worker, without a leader and beside a broken Compose file", async (t) => {

@@ -97,7 +97,7 @@ test("warns if no node has turned --encrypt-data-path on yet", async () => {
 
 test("rejects conflicting flags before any request", async () => {
   const cases = [
-    [[], /specify the backup file/],
+    [[], /specify the backup with --from or as a file/],
     [["--status", "--apply"], /--status only lists/],
     [["--status", "nightly.backup"], /--status only lists/],
     [["--apply", "--passphrase-file", "phrase"], /need a backup file/],
