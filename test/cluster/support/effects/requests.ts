@@ -170,12 +170,13 @@ const CHANGES: Requests = {
   getStackImages: stack,
   postponeExpiry: stack,
   getStackVersions: stack,
-  getStackVariables: (t) => [{ stack: t.name }, { stack: OWN.name, from: t.name }],
+  getStackVariables: (t) => [{ stack: t.name }, ...(t.name === OWN.name ? [] : [{ stack: OWN.name, from: t.name }])],
   // The second deletes them, because the other deploys here do not read them.
   setStackVariables: (t) =>
-    [{ change: { variables: { values: { NAME: "value" } } } }, { change: { revision: "r0" }, removes: true }].map(
-      (fields, at) => ({ ...fields, stack: t.name, mayBeDeployed: true, requestId: `r${at}` }),
-    ),
+    [
+      { change: { revision: "", variables: { values: { NAME: "value" } } } },
+      { change: { revision: "r0" }, removes: true },
+    ].map((fields, at) => ({ ...fields, stack: t.name, mayBeDeployed: true, requestId: `r${at}` })),
   exportRelease: stack,
   deployStack: (t) =>
     [...new Set([t.name, OWN.name])].map((name) =>
