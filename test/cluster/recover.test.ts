@@ -118,7 +118,7 @@ test("a cluster is backed up, its database later than its state", async () => {
     "shop/Dockerfile": ["FROM scratch", "ADD postgres.tar /", ...IMAGE_CHANGES].join("\n"),
     "shop/password": SECRET,
     "shop/stack.yml": stringify({
-      services: { db },
+      services: { db, app: { image: "tsswarm/demo:2", deploy: { update_config: { monitor: "1s" } } } },
       volumes: { data: {} },
       secrets: { password: { file: "password" } },
     }),
@@ -127,6 +127,7 @@ test("a cluster is backed up, its database later than its state", async () => {
   await lab.run("build", "--tag", db.image, path("shop"));
   await lab.create("web", "--route", "shop.test:80", "tsswarm/demo:1");
   await lab.run("stack", "deploy", "--compose-file", path("shop/stack.yml"), "shop");
+  await lab.run("service", "update", "--image", "tsswarm/demo:1", "shop_app");
   await rm(path("shop"), { recursive: true });
   connectThrough("w1");
   ledger.start();
@@ -186,6 +187,9 @@ test("after every node is destroyed, the command and a join bring back every row
   assert.match(await on("m1", RECOVER), /The recovery is complete/);
   await checkShop("w1");
   await ledger.amcheck();
+  assert.equal(await lab.run("releases", "shop", "--format", "{{.Release}} {{.Status}}"), "2 running\n1 complete\n");
+  await lab.run("rollback", "shop");
+  assert.equal(await lab.run("exec", "shop_app.1", "sh", "-c", "echo $VERSION"), "2\n");
   assert.equal(await lab.run("node", "ls", "--format", "{{.Hostname}}"), "m1\nw1\n");
   await lab.run("volume", "backup", "shop_data");
 });

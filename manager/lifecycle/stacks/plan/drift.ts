@@ -16,7 +16,7 @@ import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { withReplicaCount } from "../../../../proto/model/service/autoscale.ts";
 import { specDifferences } from "../../../../proto/model/service/spec-diff.ts";
 import { deployedServices, liveServiceNamed } from "../../../persistence/store/lookups.ts";
-import { revisionsOf } from "../../../persistence/store/revisions.ts";
+import { revisionsIn, revisionsOf } from "../../../persistence/store/revisions.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { mapReferences } from "../../../mechanisms/secret-store/references.ts";
 import { withNetworkNames } from "../../services/networks.ts";
@@ -43,6 +43,21 @@ export async function fingerprintsOf(draft: Draft, stack: StackSpec): Promise<Ui
     ({ name }) => name,
     (each) => ({ ...each, value: valueOf(draft.view, stack.name, each) ?? "" }),
   );
+  return StackFingerprints.encode({ objects }).finish();
+}
+
+/** A release that is deployed again has its manual changes too, and those still differ from its files. */
+export function withDriftOf(view: ReadTx, base: StackVersion, fingerprints: Uint8Array): Uint8Array {
+  const revisions = revisionsIn(view, base);
+  const planned = new Map(
+    StackFingerprints.decode(fingerprints).objects.map((each) => [`${each.kind} ${each.name}`, each]),
+  );
+  const objects = StackFingerprints.decode(base.fingerprints).objects.map((earlier) => {
+    const spec = revisions.get(earlier.name)?.spec;
+    const hasDrifted =
+      earlier.kind === "service" && (spec === undefined || hashOf(comparable(view, spec)) !== earlier.value);
+    return hasDrifted ? earlier : (planned.get(`${earlier.kind} ${earlier.name}`) ?? earlier);
+  });
   return StackFingerprints.encode({ objects }).finish();
 }
 

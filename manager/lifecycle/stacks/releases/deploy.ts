@@ -10,6 +10,7 @@ import { Action, StepKind, isRemoval, withMeta } from "../../../../proto/model/s
 import { checkText } from "../../../mechanisms/validation/fields.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import type { Draft } from "../plan/draft.ts";
+import { withDriftOf } from "../plan/drift.ts";
 import { belongsTo } from "../../services/ownership/stack-members.ts";
 import { revisionIdOf } from "../write-service.ts";
 import { liveRevisions, nextPlace, releasesOf, servicesOf, stateOf } from "./history.ts";
@@ -45,7 +46,10 @@ export function addRelease(tx: WriteTx, draft: Draft, deploy: Deploy): void {
   const { deployment, options } = deploy;
   const { author, id, stack } = deployment;
   const { redeploy, source } = options;
-  const files = filesToStore(tx, { ...deploy, author, source, stack });
+  const releases = releasesOf(tx, stack);
+  const base = releases.find(({ number }) => number === redeploy?.release);
+  const fingerprints = base === undefined ? deploy.fingerprints : withDriftOf(tx, base, deploy.fingerprints);
+  const files = filesToStore(tx, { ...deploy, author, fingerprints, source, stack });
   if (source !== undefined && files.omission !== Omission.NONE)
     draft.warnings.push(
       asWarning(
@@ -53,11 +57,9 @@ export function addRelease(tx: WriteTx, draft: Draft, deploy: Deploy): void {
         `the stack's files are not stored, because ${OMISSION_TEXTS[files.omission]}`,
       ),
     );
-  const releases = releasesOf(tx, stack);
   const running = runningOf(releases);
   const isSame = running?.outcome === Outcome.COMPLETE && Buffer.compare(running.source, files.source) === 0;
   if (isSame && draft.steps.every(({ step }) => step.action === Action.KEEP)) return;
-  const base = releases.find(({ number }) => number === redeploy?.release);
   const { commit = "", isDirty = false } = (options.note?.commit || redeploy?.isPromotion ? options : base)?.note ?? {};
   const restored = redeploy?.isRollback === true ? base : undefined;
   const action = restored === undefined ? (options.note?.action ?? "stack deploy") : `rollback to ${restored.number}`;

@@ -143,3 +143,14 @@ test("the running stack deploys again without a change, and not after another co
   await cluster.rollBack();
   assert.deepEqual(cluster.history(), ["3 running", "2 cancelled", "1 complete"]);
 });
+
+test("a manual change in a restored release still differs from its file", async () => {
+  const cluster = new ReleaseCluster();
+  await cluster.deploy(release(1), { source: Buffer.from("one") });
+  await cluster.setImage(WEB, "good:manual");
+  cluster.pass();
+  await cluster.deploy(release(3), { source: Buffer.from("three") });
+  await cluster.rollBack();
+  const { differences, source } = await cluster.control.getStackVersions({ stack: "shop", number: 0 }, LOCAL);
+  assert.deepEqual([Buffer.from(source).toString(), differences.map(({ name }) => name)], ["one", [WEB]]);
+});
