@@ -51,7 +51,10 @@ export async function testManyReleases({ layerBytes, releases }: Size): Promise<
     }
     const kept = lastTen(releases);
     await untilPasses(() => {
-      assert.deepEqual(["m1", "m2", "m3"].map((node) => unpacked(node)), [kept, kept, []]);
+      assert.deepEqual(
+        ["m1", "m2", "m3"].map((node) => unpacked(node)),
+        [kept, kept, []],
+      );
       assert.deepEqual(unpacked("m1", "built/layer"), kept);
       assert.deepEqual(["m1", "m2", "m3"].map(archives), [2 * RELEASES_MAX, RELEASES_MAX, 0]);
     });

@@ -93,7 +93,11 @@ const NOT_REQUESTED = [
 /** The preceding release always behaves as these ask, so it may drop them. */
 const OLD_BEHAVIOR = ["--router-behind-firewall", "the route option also-published"];
 /** The preceding release rejects these requests itself. */
-const OLD_REFUSAL = ["storing the variables of a stack", "limiting a viewer to stacks"];
+const OLD_REFUSAL = [
+  "a rollback of a stack with jobs",
+  "storing the variables of a stack",
+  "limiting a viewer to stacks",
+];
 
 for (const { fields, level, otherwise, what } of FEATURES) {
   const isInSpec = fields.some((field) => /^(ServiceSpec|TaskSpec|\w+\.spec)\./.test(field));
