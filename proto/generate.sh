@@ -14,4 +14,10 @@ sed -i -E '
   s/^(  readonly (notes|warnings?|kernelWarning)(\?:[ |\n]*|: readonly ))string/\1import("..\/base\/warning.ts").WarningText/
   s/^(  readonly warning: )string/\1"" | import("..\/base\/warning.ts").WarningText/
 ' gen.new/*.ts
+# Every decoder repeats these texts, and a daemon keeps its loaded source in memory.
+sed -i -E '
+  s/__tsProtoDecodeDepth/depth/g
+  s/new globalThis.Error\("protobuf decode recursion limit exceeded"\)/tooDeep()/
+  $a function tooDeep(): globalThis.Error { return new globalThis.Error("protobuf decode recursion limit exceeded"); }
+' $(grep -l __tsProtoDecodeDepth gen.new/*.ts)
 rm -rf gen && mv gen.new gen
