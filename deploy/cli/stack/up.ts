@@ -49,7 +49,7 @@ export function addUp(command: Command, context: Context): void {
       const find =
         from !== undefined && (flags.profile ?? flags.envFile) === undefined ? recallAnyProject : recallProject;
       const project = await find(context, await requestOf(context, flags), ({ message }) => warn(context, message));
-      if (project?.recalled?.summary) inform(context, project.recalled.summary);
+      if (project?.recalled.summary) inform(context, project.recalled.summary);
       const source = { name, ignore: splitCommas(flags.ignore), ...project, rebuild: flags.build === true };
       await deploy(context, source, { ...flags, build, prune, detach: !wait && flags.detach });
     });

@@ -1,8 +1,8 @@
 // The rules about a stack's remembered settings that clients and managers share. Pure.
 
+import { equalValues } from "../../base/equal.ts";
 import { sha256Hex } from "../../base/sha256.ts";
-import { CONTAINER } from "../../fields/container.ts";
-import { setValue } from "../../fields/stored.ts";
+import { ContainerSpec } from "../../gen/specs.ts";
 import type { HeldPrivilege, StackSettings } from "../../gen/stack-projects.ts";
 import type { StoredSource } from "../../gen/stack-versions.ts";
 import type { NormalizedServiceSpec as Spec } from "../objects.ts";
@@ -15,10 +15,11 @@ export const STREAM_FILE = "-";
 const DEFAULT_FILE = /^(docker-)?compose(\.override)?\.ya?ml$/;
 
 export function privilegesIn({ task: { container } }: Spec): readonly Privilege[] {
+  const empty = ContainerSpec.create();
   return ALLOWANCES.filter((name) =>
     name === "userns"
       ? container.usernsMode === USERNS_HOST
-      : setValue(CONTAINER.empty, container, PRIVILEGES[name]) !== undefined,
+      : !equalValues(container[PRIVILEGES[name]], empty[PRIVILEGES[name]]),
   );
 }
 

@@ -2,7 +2,6 @@
 
 import { existsSync } from "node:fs";
 import { relative, resolve } from "node:path";
-import { shellWord } from "../../../../proto/base/shell.ts";
 import type { StackSettings } from "../../../../proto/gen/stack-projects.ts";
 import { ALLOWANCES } from "../../../../proto/model/service/privileges.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
@@ -11,6 +10,7 @@ import { type ProjectRequest, findProject, hasDefaultFiles, noProjectHere } from
 import { readAnyVariables } from "../variables/stored.ts";
 import { locateFiles, rememberedDirectory } from "./locate.ts";
 import { portable, profilesOf, readSettings } from "./stored.ts";
+import { type Used, summaryOf } from "./summary.ts";
 
 export interface RecallRequest extends ProjectRequest {
   /** Uses none of the remembered settings. The deploy still asks before it drops a file or a profile. */
@@ -20,7 +20,6 @@ export interface RecallRequest extends ProjectRequest {
 }
 
 type Project = StackSource & { readonly name: string };
-type Used = Pick<StackSettings, "envFiles" | "files" | "ignore" | "profiles">;
 type RecalledProject = Project & { readonly recalled: Recalled };
 
 /** Like `findProject`. Throws NotFound if there is no project here, and FailedPrecondition if it lacks a remembered file. */
@@ -115,24 +114,4 @@ async function directoryOf(before: StackSettings, found: Project | undefined): P
   // A stack that is only named after this directory may be another project's, which the managers decide.
   const remembered = isNameDeclared ? await rememberedDirectory(before, directory ?? resolve()) : undefined;
   return remembered ?? directory;
-}
-
-function summaryOf(
-  { envFiles, files, ignore, profiles }: Used,
-  {
-    allow,
-    stack,
-    unused,
-  }: { readonly stack: string; readonly allow: readonly string[]; readonly unused: readonly string[] },
-): string {
-  const each = (flag: string, values: readonly string[]): string[] =>
-    values.map((value) => `${flag} ${shellWord(value)}`);
-  const lists = Object.entries({ "--profile": profiles, "--allow": allow, "--ignore": ignore });
-  const words = [
-    ...each("-f", files),
-    ...each("--env-file", envFiles),
-    ...lists.flatMap(([flag, values]) => each(flag, values.length > 0 ? [values.join()] : [])),
-  ];
-  const without = unused.length > 0 ? ` (without ${unused.join(", ")}, which -f can add)` : "";
-  return words.length === 0 ? "" : `Using the settings of stack ${stack}: ${words.join(" ")}${without}`;
 }

@@ -12,6 +12,7 @@ import { findWorkTree } from "../../git.ts";
 import type { OperationClient } from "../../operation.ts";
 import { deployedServices } from "../stack/deployed.ts";
 import { type StackSource, diskFiles } from "../stack/load.ts";
+import { isStream } from "../stack/project-paths.ts";
 
 export async function readSettings(client: OperationClient, stack: string): Promise<StackSettings | undefined> {
   const control = await client.control();
@@ -34,8 +35,10 @@ export async function readSettings(client: OperationClient, stack: string): Prom
 export async function settingsOf(source: StackSource): Promise<StackSettings | undefined> {
   const { files: [first] = [], files = [], ignore = [], localProject: local, recalled } = source;
   if (first === undefined) return undefined;
-  const { isRegular } = diskFiles();
-  const isFile = (path: string): boolean => path !== "-" && !path.startsWith("/dev/") && isRegular?.(path) === true;
+  const disk = diskFiles();
+  const isFile = (path: string): boolean => !isStream(path) && disk.isRegular?.(path) === true;
+  // Like a file that is pasted into the dashboard, it may be an edit of the stored one.
+  if (source.up !== true && !files.some(isFile)) return undefined;
   const directory = isFile(first) ? dirname(resolve(first)) : resolve();
   const nameOf = (path: string): string => (isFile(path) ? portable(relative(directory, path)) : STREAM_FILE);
   const workTree = await findWorkTree(directory);

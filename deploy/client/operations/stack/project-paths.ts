@@ -29,8 +29,6 @@ export class ProjectPaths {
 
   constructor({ allow, composeFiles, envFiles, survey }: ProjectPathsOptions) {
     this.#survey = () => (survey?.() ?? []).filter((each) => !allow.includes(each));
-    const isStream = (path: string): boolean =>
-      path === "-" || /^\/(?:dev\/(?:stdin$|fd\/)|proc\/self\/fd\/)/.test(path);
     const dirs = composeFiles.map((path) => (isStream(path) ? resolve() : dirname(resolve(path))));
     const allowed = allow.filter((each) => each.startsWith(READ_PREFIX)).map((each) => each.slice(READ_PREFIX.length));
     this.#allowsAll = allowed.includes("*");
@@ -74,6 +72,10 @@ export class ProjectPaths {
     const targets = [path, resolve(path)].filter((each) => existsSync(each)).map(targetOf);
     return targets.find((target) => !this.#roots.some((root) => isWithin(target, root)));
   }
+}
+
+export function isStream(path: string): boolean {
+  return path === "-" || /^\/(?:dev\/(?:stdin$|fd\/)|proc\/self\/fd\/)/.test(path);
 }
 
 function targetOf(path: string): string {
