@@ -11,9 +11,10 @@ import { LocalService } from "../../../proto/gen/local.ts";
 import { MaintenanceResponse, Maintenance_State } from "../../../proto/gen/maintenance.ts";
 import { Cluster, Node, NodeStatus_State, Service } from "../../../proto/gen/objects.ts";
 import { Operation, Operation_State } from "../../../proto/gen/operations.ts";
+import { StackImage } from "../../../proto/gen/promotion.ts";
 import { RecoveryStatus } from "../../../proto/gen/recovery.ts";
 import { ListRoutesResponse } from "../../../proto/gen/routes.ts";
-import { DeploymentProgress } from "../../../proto/gen/stacks.ts";
+import { DeploymentProgress, StackService } from "../../../proto/gen/stacks.ts";
 import { NodeTunnel } from "../../../proto/gen/tunnel-control.ts";
 import { VolumeMove, VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
 import { normalizeService } from "../../../proto/model/objects.ts";
@@ -94,6 +95,7 @@ function responses(
   isDone: boolean,
   writes: readonly string[],
 ): Record<string, (request: WatchRequest & { ref?: string }) => object> {
+  const { image } = TASK.spec.container;
   const phase = isDone ? VolumeMove_Phase.COMPLETE : VolumeMove_Phase.COPYING;
   const move = VolumeMove.create({
     id: "move",
@@ -149,6 +151,10 @@ function responses(
         routes: [{ certificates: [{ host: "example.com" }], pendingNodeIds: isDone ? [] : ["edge"] }],
       }),
     watchDeployment: () => DeploymentProgress.create({ deployment: isDone ? { state: ended } : {} }),
+    getStackImages: () => ({
+      images: [StackImage.create({ service: "web", image, digest: `sha256:${"1".repeat(64)}` })],
+    }),
+    exportRelease: () => ({ services: [StackService.create({ spec: SPEC })] }),
     getNode: ({ ref = "" }) => Node.create({ id: ref, status: isDone ? { state: NodeStatus_State.READY } : {} }),
     networkDoctor: () => NetworkDoctorResponse.create({ nodes: [{ id: "w1" }] }),
     planDrain: () => ({ tasks: [], moves: { volumes: [] } }),

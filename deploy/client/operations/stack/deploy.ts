@@ -39,7 +39,7 @@ export interface StackDeployRequest extends StackTarget, StackOptions, ExpiryOpt
   readonly message?: string | undefined;
   /** @internal A stack that is deployed as it is, instead of files. `exportRelease` provides it. */
   readonly prepared?: PreparedStack | undefined;
-  /** @internal For a deploy without files, the project in whose directory the user is. `stackHere` provides it. */
+  /** For a deploy without files, the project in whose directory the user is. Another project's stack is then rejected. */
   readonly project?: ProjectClaim | undefined;
   /** @internal What the list of releases shows as the command. */
   readonly action?: string | undefined;
