@@ -55,6 +55,7 @@ function auditedChanges(commit: HistoricalCommit): readonly AuditedChange[] {
     describe(event, event.action === "update" ? (secrets.get(event.id) ?? []) : []),
   );
   if (entries.length === 0) entries.push(...serviceLogins(commit));
+  entries.push(...storedVariables(commit));
   if (author !== undefined && changes.some(({ action, kind }) => kind === "userCa" && action !== "create"))
     entries.push({ ...splitAuthor(author), action: "update", target: "user CA", detail: "", isInStack: false });
   return entries.map((entry, place) => ({ ...entry, atMs, changeId: `${atMs}.${version}.${place}` }));
@@ -69,6 +70,15 @@ function serviceLogins({ author, events, view }: HistoricalCommit): readonly Ent
     const [target, isInStack] = [`service ${spec.name}`, spec.labels[STACK_LABEL] !== undefined];
     return { ...splitAuthor(author), action: "login", target, detail: object.spec.registry, isInStack };
   });
+}
+
+/** Events hide a stack's variables, and they can change without a deploy. */
+function storedVariables({ author, events }: HistoricalCommit): readonly Entry[] {
+  return events.flatMap(({ action, kind, object }) =>
+    author === undefined || kind !== "stackEnvironment"
+      ? []
+      : { ...splitAuthor(author), action, target: `variables ${object.stack}`, detail: "", isInStack: true },
+  );
 }
 
 function describe({ action, attributes, id, type }: ClusterEvent, secrets: readonly string[]): Entry {

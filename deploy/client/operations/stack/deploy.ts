@@ -21,6 +21,7 @@ import { prepareUp } from "../up/prepare.ts";
 import { replacementText } from "../up/choices.ts";
 import type { FilesStored } from "../up/types.ts";
 import { ask } from "./ask.ts";
+import { confirmLocalEnvFiles } from "../variables/local-env-files.ts";
 import { type VariablesOptions, withStoredVariables } from "../variables/stored.ts";
 import { deployedServices } from "./deployed.ts";
 import { type PrepareRequest, type PreparedStack, type StackOptions, prepareStack } from "./prepare.ts";
@@ -85,6 +86,7 @@ export async function deployStack(
   const prepared = await prepare(client, { ...request, plan: false }, onProgress);
   const { builtImages = [], logins, redeploy, replacements = [], source, spec, unchecked } = prepared;
   if (prepared.doubts?.length) await ask(request, `Check this promotion:\n${prepared.doubts.join("\n")}`);
+  await confirmLocalEnvFiles(client, request, prepared);
   const specs = spec.services.map((service) => normalizeServiceSpec(service.spec));
   const ifRolledBack = detach ? await rollbackWarningsOf(client, name, specs) : [];
   const requestId = newId(systemRandom);

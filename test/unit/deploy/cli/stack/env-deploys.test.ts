@@ -1,6 +1,7 @@
 // Tests how `up`, `stack deploy`, `down`, `rollback` and previews use a stack's stored variables.
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -117,4 +118,21 @@ test("a release without recorded values brings its old passwords back only on re
   assert.match(await fails(project, "rollback"), /cannot get the current variables/);
   assert.match(await succeeds(project, "rollback", "--with-variables"), /stored variables stay/);
   assert.deepEqual(envOf(project), ["A=laptop", "DEBUG=on"]);
+});
+
+test("another env file of this checkout reaches a stack with stored variables only after a question", async (t) => {
+  const files = { "api/.env": "A=laptop\n", "shared.env": "B=1\n", ".gitignore": ".env\n" };
+  for (const hasGit of [true, false]) {
+    const project = new BoundProject(t, { web: { env_file: ["api/.env", "shared.env"] } }, files);
+    if (hasGit) execFileSync("git", ["init", "-q", project.dir]);
+    await succeeds(project, "env", "set", "C=1");
+    assert.match((await project.tryUp()).err, /this checkout's values from api\/\.env\. [^]*add --yes/);
+    assert.equal(project.cluster.fake.view.services.count(), 0);
+    await project.up("--yes");
+    project.write({ "shared.env": "B=2\n" });
+    await project.up();
+    project.write({ "api/.env": "A=other\n" });
+    assert.equal((await project.tryUp()).code, 1);
+    assert.deepEqual(envOf(project, "shop_web"), ["A=laptop", "B=2"]);
+  }
 });

@@ -50,3 +50,13 @@ test("new registry credentials for an unchanged service are recorded", async () 
   await control.updateService({ ...request, spec, logins: { logins } }, ALICE);
   assert.deepEqual(entries.slice(1), ["alice|login|service web|registry.example"]);
 });
+
+test("a change of stored variables is recorded without its values", async () => {
+  const { control, entries } = await open();
+  const change = { revision: "", variables: { values: { KEY: "hush" } } };
+  await control.setStackVariables(
+    { stack: "shop", requestId: "r1", change, removes: false, mayBeDeployed: false },
+    ALICE,
+  );
+  assert.deepEqual(entries, ["alice|create|variables shop|"]);
+});
