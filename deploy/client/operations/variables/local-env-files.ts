@@ -2,12 +2,12 @@
 // backend/.env, would still bring a laptop's values to the stack, so a deploy that changes those asks first.
 
 import { dirname, posix, resolve } from "node:path";
+import { StoredSource } from "../../../../proto/gen/stack-versions.ts";
 import { runGit } from "../../git.ts";
 import type { OperationClient } from "../../operation.ts";
 import { type Asker, ask } from "../stack/ask.ts";
 import type { StackSource } from "../stack/load.ts";
 import type { PreparedStack } from "../stack/prepare.ts";
-import { stackVersions } from "../stack/versions.ts";
 import { sourceOf } from "./recorded.ts";
 
 export async function confirmLocalEnvFiles(
@@ -18,7 +18,9 @@ export async function confirmLocalEnvFiles(
   const { files: [main] = [], name } = request;
   const { files = [], stored } = sourceOf(prepared)?.rendering ?? {};
   if (main === undefined || stored === undefined || files.length === 0) return;
-  const deployed = (await stackVersions(client, { name })).source?.rendering?.files ?? [];
+  const control = await client.control();
+  const { source } = await control.getStackVersions({ stack: name, number: 0 }, { signal: client.signal });
+  const deployed = StoredSource.decode(source).rendering?.files ?? [];
   const changed = files
     .filter((file) => !deployed.some((each) => each.name === file.name && Buffer.compare(each.data, file.data) === 0))
     .map((file) => file.name);

@@ -58,5 +58,5 @@ test("a change of stored variables is recorded without its values", async () => 
     { stack: "shop", requestId: "r1", change, removes: false, mayBeDeployed: false },
     ALICE,
   );
-  assert.deepEqual(entries, ["alice|create|variables shop|"]);
+  assert.deepEqual(entries, ["alice|update|cluster default|changed needs_level", "alice|create|variables shop|"]);
 });
