@@ -8,7 +8,10 @@ import { type StackText, readProject } from "./load.ts";
 import type { StackOptions } from "./prepare.ts";
 
 export function textsOf({ files }: StoredSource): readonly StackText[] {
-  return files.map(({ data, name }) => ({ name, text: decodeLeniently(data) }));
+  // An edit is stored as UTF-8, and keeps that encoding's byte order mark.
+  const markOf = (data: Uint8Array): string =>
+    Buffer.from(data.subarray(0, 3)).toString() === "\uFEFF" ? "\uFEFF" : "";
+  return files.map(({ data, name }) => ({ name, text: markOf(data) + decodeLeniently(data) }));
 }
 
 /**
