@@ -148,7 +148,8 @@ test("an earlier file is deployed with a message, a release is rolled back, and 
   await button("Show KEY").waitFor();
   assert.doesNotMatch(await page.content(), /hunter2/);
   await button("Show KEY").click();
-  await shown("hunter2");
+  const value = page.getByRole("table", { name: "Variables" }).locator("code, [role=alert]");
+  assert.equal(await value.innerText(), "hunter2");
   await checkPage(page);
 });
 

@@ -18,7 +18,7 @@ interface Variable {
   readonly name: string;
 }
 
-/** A value that is shown does not follow changes, so it is hidden again. */
+/** A value does not stay on an unattended screen. */
 const SHOWN_MS = 30_000;
 
 export function VariablesTab({ stack }: { readonly stack: string }): VNode {
@@ -28,14 +28,13 @@ export function VariablesTab({ stack }: { readonly stack: string }): VNode {
 
 function Variables({ stack }: { readonly stack: string }): VNode {
   const view = useView("stackVariables", { stack });
-  // The key hides a shown value when the stack changes.
   const release = useView("releases", { stack }).value?.[0];
   const columns: readonly Column<string>[] = [
     { title: "Name", class: "mono", cell: (name) => name },
     {
       title: "Value",
       class: "wide",
-      cell: (name) => <Value key={`${release?.number} ${release?.status.label}`} stack={stack} name={name} />,
+      cell: (name) => <Value release={`${release?.number} ${release?.status.label}`} stack={stack} name={name} />,
     },
     {
       title: "Actions",
@@ -70,7 +69,8 @@ function Variables({ stack }: { readonly stack: string }): VNode {
   );
 }
 
-function Value({ name, stack }: Variable): VNode {
+/** It is read again when `release` changes. */
+function Value({ name, release, stack }: Variable & { readonly release: string }): VNode {
   const [isShown, setIsShown] = useState(false);
   const [shown, setShown] = useState<VNode>();
   useEffect(() => {
@@ -89,7 +89,7 @@ function Value({ name, stack }: Variable): VNode {
       clearTimeout(timer);
       setShown(undefined);
     };
-  }, [isShown]);
+  }, [isShown, release]);
   const verb = isShown ? "Hide" : "Show";
   return (
     <>
