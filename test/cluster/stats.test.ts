@@ -103,6 +103,14 @@ test("top and stats show current and recorded usage", async () => {
   );
 });
 
+test("status shows the services and each node's room", async () => {
+  const { stdout } = await eventually(async () => {
+    const ran = await lab.tsswarm("m1", ["status", "--all"]);
+    return ran.code === 0 ? ran : undefined;
+  });
+  assert.match(stdout, /^Everything is all right\.\n[^]*\nweb +1\/1 [^]*\nw1 +ready( +\d+% of \S+){3}\n$/);
+});
+
 test("counts a task that exits before the next sample", async () => {
   await lab.create("brief", "--restart-delay", "200ms", DEMO, "true");
   const stats = ["service", "stats", "--no-stream", "--format", "{{.Tasks}} {{.CPUPerc}}", "brief"];
