@@ -47,7 +47,7 @@ export function statusScreen(status: ClusterStatus, { isFolded, name, nowMs }: S
   ];
   const withProblems = (number: number): string => (number === 0 ? "" : `, ${number} with problems`);
   return [
-    verdict(status, isFolded),
+    verdict(status, { isFolded, name }),
     section({
       header: ["STACK", "RELEASE", "DEPLOYED", ...TRAFFIC],
       rows: stacks,
@@ -101,10 +101,16 @@ export function statusScreen(status: ClusterStatus, { isFolded, name, nowMs }: S
     .join("\n");
 }
 
-function verdict({ health, problems, unknown }: ClusterStatus, isFolded: boolean): string {
+function verdict(
+  { health, problems, unknown }: ClusterStatus,
+  { isFolded, name }: Omit<ScreenOptions, "nowMs">,
+): string {
   const { length } = problems.filter(({ severity }) => severity !== "notice");
   const titles = {
-    ok: "Everything is all right.",
+    ok:
+      name === undefined
+        ? "Everything is all right."
+        : `Stack ${name} is all right. For the others: tsswarm status --all`,
     unknown: "No problem was found, but not everything could be checked.",
     attention: `${count(length, "problem")} ${plural(length, "needs", "need")} attention.`,
   };

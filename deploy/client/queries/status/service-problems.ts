@@ -2,11 +2,13 @@
 
 import { type Finding, crashLoop, deployFailed, updateFailed } from "../../../../proto/model/monitoring/conditions.ts";
 import { canaryWaiting, cannotBeScheduled, taskFailed } from "../../../../proto/model/monitoring/service-conditions.ts";
+import type { Release } from "../../../../proto/gen/releases.ts";
 import type { Deployment } from "../../../../proto/gen/stacks.ts";
 import { isDown } from "../../../../proto/model/node.ts";
 import type { NormalizedService, NormalizedTask } from "../../../../proto/model/objects.ts";
+import { taskRoutesOf } from "../../../../proto/model/routes/routes.ts";
 import { taskCounts } from "../../../../proto/model/service/counts.ts";
-import { isJob } from "../../../../proto/model/service/mode.ts";
+import { isGlobal, isJob } from "../../../../proto/model/service/mode.ts";
 import { isOneOff } from "../../../../proto/model/service/one-off.ts";
 import { DeploymentState, STACK_LABEL, hasEnded } from "../../../../proto/model/service/stack.ts";
 import { Outcome } from "../../../../proto/model/service/stack-versions.ts";
@@ -77,9 +79,11 @@ function taskProblems(evidence: Evidence, service: NormalizedService, deployment
     : found(service, "Missing replicas", replicasMissing(evidence, service));
 }
 
-/** A job that failed its deploy, such as a migration, is that deploy's reason. */
-function jobFailed({ nowMs, snapshot }: Evidence, service: NormalizedService, deployment?: Deployment): Finding {
-  if (hasFailed(deployment) && isDuring(deployment, service.jobStatus?.startedAtMs)) return "well";
+/** A job that failed its deploy, such as a migration, is that deploy's reason, until the deploy is no longer listed. */
+function jobFailed(evidence: Evidence, service: NormalizedService, deployment?: Deployment): Finding {
+  const { nowMs, snapshot } = evidence;
+  const isReason = hasFailed(deployment) && isDuring(deployment, service.jobStatus?.startedAtMs);
+  if (isReason && (deployment.state !== DeploymentState.FAILED || !isCleared(evidence, deployment))) return "well";
   const tasks = snapshot.tasksOf(service.id);
   const failure = taskFailed(service, tasks);
   return typeof failure === "object" ? failure : crashLoop(service, tasks, nowMs);
@@ -88,15 +92,18 @@ function jobFailed({ nowMs, snapshot }: Evidence, service: NormalizedService, de
 function replicasMissing({ nowMs, operations = [], snapshot }: Evidence, service: NormalizedService): Finding {
   const { id, meta, spec, updateStatus } = service;
   const tasks = snapshot.tasksOf(id);
-  const { desiredTasks, runningTasks } = taskCounts(service, tasks, snapshot.nodes);
+  const takesRequests = taskRoutesOf(spec).length + spec.endpoint.ports.length > 0;
+  const { runningTasks, ...counts } = taskCounts(service, tasks, snapshot.nodes);
+  // A global service wants no task if no node may run it.
+  const desiredTasks = Math.max(counts.desiredTasks, Number(takesRequests && isGlobal(spec)));
   if (runningTasks >= desiredTasks || isJob(spec) || isUpdateInProgress(updateStatus)) return "well";
   if (isPaused(updateStatus) && typeof updateFailed(service) === "object") return "well";
   if (operations.some(({ subjects }) => subjects.some(({ kind, name }) => kind === "service" && name === spec.name)))
     return "well";
   const isExcused = ([task]: readonly NormalizedTask[]): boolean => {
     if (task === undefined || task.desiredState === TaskState.REMOVE || isServing(task)) return false;
-    // A service without a restart policy may do its work and exit.
-    if (task.status.state === TaskState.COMPLETE) return true;
+    // A service without a restart policy may do its work and exit, unless its work is to answer.
+    if (task.status.state === TaskState.COMPLETE) return !takesRequests;
     const isNew = task.quickFailures === 0 && nowMs - task.meta.createdAtMs < START_MS;
     return isNew && wantsToRun(task.desiredState) && !isDown(snapshot.nodes.get(task.nodeId));
   };
@@ -120,15 +127,14 @@ function updateProblems(service: NormalizedService, deployment?: Deployment): re
   ].slice(0, 1);
 }
 
-function deployProblems({ releases = [] }: Evidence, deployments: ReadonlyMap<string, Deployment>): readonly Problem[] {
-  const releasesOf = Map.groupBy(releases, ({ stack }) => stack);
+function deployProblems(evidence: Evidence, deployments: ReadonlyMap<string, Deployment>): readonly Problem[] {
   return [...deployments.values()].flatMap((deployment) => {
     const { stack, state } = deployment;
     const failure = deployFailed(deployment);
-    const [newest] = releasesOf.get(stack) ?? [];
-    const isLater = newest !== undefined && newest.createdAtMs > endOf(deployment);
-    if (typeof failure !== "object" || (isLater && newest.outcome === Outcome.COMPLETE)) return [];
-    const isOwn = newest !== undefined && !isLater && newest.outcome !== Outcome.COMPLETE;
+    if (typeof failure !== "object" || isCleared(evidence, deployment)) return [];
+    const newest = newestRelease(evidence, stack);
+    const isOwn =
+      newest !== undefined && newest.createdAtMs <= endOf(deployment) && newest.outcome !== Outcome.COMPLETE;
     return problem(state === DeploymentState.ROLLED_BACK ? "Deploy rolled back" : "Deploy failed", {
       subject: stack,
       reason: isOwn ? `release ${newest.number}: ${failure.reason}` : failure.reason,
@@ -137,6 +143,16 @@ function deployProblems({ releases = [] }: Evidence, deployments: ReadonlyMap<st
       stacks: [stack],
     });
   });
+}
+
+/** Whether a release has succeeded since the deployment ended. */
+function isCleared(evidence: Evidence, deployment: Deployment): boolean {
+  const newest = newestRelease(evidence, deployment.stack);
+  return newest?.outcome === Outcome.COMPLETE && newest.createdAtMs > endOf(deployment);
+}
+
+function newestRelease({ releases }: Evidence, stack: string): Release | undefined {
+  return releases?.find((each) => each.stack === stack);
 }
 
 function hasFailed(deployment: Deployment | undefined): deployment is Deployment {

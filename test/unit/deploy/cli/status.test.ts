@@ -11,6 +11,7 @@ import { StoreChange } from "../../../../proto/gen/control.ts";
 import { StatsMessage } from "../../../../proto/gen/figures.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { ListRoutesResponse } from "../../../../proto/gen/routes.ts";
+import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { type CommandOutcome, type CommandSetup, runCommand } from "../../../support/cli/run-command.ts";
 import { backupState, homeCopy } from "../../../support/fixtures/volume-activity.ts";
@@ -155,6 +156,39 @@ test("replicas are missing once a task has had time to start, but not after a ta
   assert.deepEqual(await shop.problems(), [2, "Missing replicas: shop_web"]);
 });
 
+test("a service that takes requests is missing if its tasks have exited or no node may run it", async (t) => {
+  const shop = await Shop.deployed(t, {
+    web: { ...ROUTED, restart: "on-failure" },
+    db: { restart: "on-failure", ports: ["5432:5432"] },
+    edge: { deploy: { mode: "global" }, ports: ["25:25"] },
+    agent: { deploy: { mode: "global" } },
+  });
+  const { fake } = shop.cluster;
+  fake.nowMs += 3_600_000;
+  for (const name of ["shop_web", "shop_db"])
+    for (const task of fake.running(shop.cluster.service(name).id)) fake.report(task, TaskState.COMPLETE);
+  fake.settle();
+  const exited = ["Missing replicas: shop_db", "Missing replicas: shop_web"];
+  assert.deepEqual(await shop.problems(), [2, ...exited]);
+  for (const id of ["n1", "n2", "n3"])
+    fake.changeNode(id, (node) => ({ ...node, spec: { ...node.spec, availability: NodeSpec_Availability.DRAIN } }));
+  fake.settle();
+  assert.deepEqual(await shop.problems(), [2, ...exited.toSpliced(1, 0, "Missing replicas: shop_edge")]);
+});
+
+test("a job that left its stack partly deployed stays a problem after a release of another service", async (t) => {
+  const shop = await Shop.deployed(t);
+  const deploy = { mode: "replicated-job", restart_policy: { condition: "none" } };
+  shop.edit({ web: ROUTED, migrate: { image: "sick:1", deploy } });
+  assert.equal((await shop.tryUp("--no-rollback")).code, 1);
+  assert.deepEqual(await shop.problems(), [2, "Deploy failed: shop"]);
+  const { fake } = shop.cluster;
+  fake.nowMs += 60_000;
+  assert.equal((await shop.run(["service", "scale", "-d", "shop_web=3"])).code, 0);
+  fake.settle();
+  assert.deepEqual(await shop.problems(), [2, "Job failed: shop_migrate"]);
+});
+
 test("a down node is the one problem, and names the service that it took with it", async (t) => {
   const shop = await Shop.deployed(t, { db: { deploy: { placement: { constraints: ["node.id==n2"] } } } });
   const { fake } = shop.cluster;
@@ -206,7 +240,7 @@ test("a stack's status has its services and the cluster's problems, but not thos
   shop.objects = [{ $case: "backupState", value: backupState({ stack: "blog", dueAtMs: 1 }) }];
   assert.deepEqual(await shop.problems(), [2, "Backup overdue: data to s3"]);
   const here = await shop.status([], {}, shop.dir);
-  assert.match(here.out, /^Everything[^]*\nshop_web +2\/2 /);
+  assert.match(here.out, /^Stack shop is all right. For the others: tsswarm status --all\n[^]*\nshop_web +2\/2 /);
   assert.equal((await shop.status(["--all"], {}, shop.dir)).code, 2);
   shop.cluster.fake.changeNode("n3", (node) => ({
     ...node,
