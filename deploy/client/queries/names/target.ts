@@ -44,8 +44,15 @@ export async function findTarget(client: OperationClient, request: TargetRequest
   const found = { kind: "container", container } as const;
   const isNamed = container.Name === `/${ref}`;
   if (isNamed ? request.prefersContainer === true : ref.length >= SHORT_ID) return found;
-  const matches = await unlessUnanswered(client, (soon) => matchServices(soon, request));
   const choice = ["the container", container.Id.slice(0, SHORT_ID)] as const;
+  const matches = await askSoon(client, (soon) => matchServices(soon, request)).catch(async (error: unknown) => {
+    client.signal.throwIfAborted();
+    if (isNamed || request.prefersContainer === true || !isSwarmError(error, "Unavailable", "DeadlineExceeded"))
+      return undefined;
+    if ((await request.project?.()) === undefined) return undefined;
+    const advice = `try again, or for the container whose ID starts with it, use ${choice[1]}`;
+    throw rewrap(error, `"${ref}" may be a service of this project; ${advice}: ${error.message}`);
+  });
   if (matches?.[0] !== undefined) {
     // A name such as "db" is the prefix of a container's ID only by chance.
     if (!isNamed) return findInCluster(client, request);
@@ -96,9 +103,13 @@ function unlessUnanswered<T>(
   client: OperationClient,
   query: (client: OperationClient) => Promise<T>,
 ): Promise<T | undefined> {
-  const limit = { clock: client.clock, ms: RIVAL_MS, what: "the managers", parent: client.signal };
-  return withDeadline(limit, (signal) => query({ ...client, signal })).catch(() => {
+  return askSoon(client, query).catch(() => {
     client.signal.throwIfAborted();
     return undefined;
   });
+}
+
+function askSoon<T>(client: OperationClient, query: (client: OperationClient) => Promise<T>): Promise<T> {
+  const limit = { clock: client.clock, ms: RIVAL_MS, what: "the managers", parent: client.signal };
+  return withDeadline(limit, (signal) => query({ ...client, signal }));
 }

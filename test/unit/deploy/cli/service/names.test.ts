@@ -136,6 +136,19 @@ test("a container's name works on a worker, without a leader and beside a broken
   assert.equal(await says("exec shop_db true"), "shop_db.1");
 });
 
+test("without a leader, a short name does not reach a container whose ID starts with it", async (t) => {
+  const { containers, says } = await shop(t);
+  containers.push("tool");
+  const failing = (error: Error): CommandSetup => ({ control: { getService: () => Promise.reject(error) } });
+  const leaderless = failing(new SwarmError("Unavailable", "no leader"));
+  for (const line of ["exec db true", "cp db:/a -", "logs db"])
+    assert.match(await says(line, leaderless), /^failed: .*may be a service.*use db0{10}: no leader/, line);
+  assert.match(await says("container exec db true", leaderless), /reached the container/);
+  assert.match(await says("exec db true", failing(preconditionError("not a manager"))), /reached the container/);
+  process.chdir("/");
+  assert.match(await says("exec db true", leaderless), /reached the container/);
+});
+
 test("a short name does not reach the stack of another project with the same name", async (t) => {
   const { says } = await shop(t);
   const other = new BoundProject(t, { web: {}, mail: {} });
