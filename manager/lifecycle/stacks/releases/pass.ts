@@ -9,6 +9,8 @@ import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { TransactionFull } from "../rollout/turn.ts";
 import { releaseRevisions, settleReleases } from "./settle.ts";
 
+const SCANNED_PER_VISIT = 100;
+
 export class ReleasePass implements Pass {
   readonly name = "releases";
   readonly #newId: NewId;
@@ -39,7 +41,7 @@ export class ReleasePass implements Pass {
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
     const run = { limit, newId: this.#newId, tx };
     const isDone =
-      visit(tx, this.#stacks, (stack) => unlessFull(() => settleReleases(run, stack))) &&
+      visit(tx, this.#stacks, (stack) => unlessFull(() => settleReleases(run, stack), costOfStack(tx))) &&
       visit(tx, this.#revisions, (id) =>
         unlessFull(() => releaseRevisions(run, tx.revisions.get(id)?.serviceId ?? "")),
       );
@@ -47,10 +49,15 @@ export class ReleasePass implements Pass {
   }
 }
 
-function unlessFull(action: () => void): StepResult {
+/** Settling a stack scans all services and releases, so a new leader of many stacks takes several runs. */
+function costOfStack(tx: WriteTx): number {
+  return Math.ceil((tx.services.all().length + tx.stackVersions.all().length) / SCANNED_PER_VISIT);
+}
+
+function unlessFull(action: () => void, cost = 1): StepResult {
   try {
     action();
-    return 1;
+    return cost;
   } catch (error) {
     if (error instanceof TransactionFull) return "full";
     throw error;

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ReleasePass } from "../../../../../manager/lifecycle/stacks/releases/pass.ts";
 import { FileKind } from "../../../../../proto/gen/files.ts";
 import { UpdateConfig_FailureAction as OnFailure } from "../../../../../proto/gen/specs.ts";
 import { withReplicaCount } from "../../../../../proto/model/service/autoscale.ts";
@@ -139,4 +140,21 @@ test("revisions stay for as long as a release needs them, and no longer", async 
     [cluster.fake.view.revisions.count(), whyReleasesUnsettled(cluster.fake.view, "shop")],
     [0, undefined],
   );
+});
+
+test("a new leader settles only a few of many stacks in one run", async () => {
+  const { fake } = await deployed();
+  const [release = assert.fail()] = fake.view.stackVersions.all();
+  const pass = new ReleasePass(() => "id");
+  for (let batch = 0; batch < 20; batch += 1)
+    fake.commit((tx) => {
+      for (let at = batch * 100; at < (batch + 1) * 100; at += 1) {
+        const object = { ...release, id: `release${at}`, stack: `gone${at}`, services: [] };
+        tx.stackVersions.create(object);
+        pass.observe({ action: "create", kind: "stackVersion", object, old: undefined });
+      }
+    });
+  fake.commit((tx) => void pass.run(tx, fake.nowMs, Infinity));
+  const settled = 2_001 - fake.view.stackVersions.all().length;
+  assert.ok(settled > 0 && settled <= 30, `${settled} stacks`);
 });
