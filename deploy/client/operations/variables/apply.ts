@@ -2,7 +2,7 @@
 
 import { equalValues } from "../../../../proto/base/equal.ts";
 import { type SwarmError, errorText, isSwarmError, preconditionError, rewrap } from "../../../../proto/base/errors.ts";
-import type { Rendering } from "../../../../proto/gen/stack-versions.ts";
+import type { Rendering, StoredSource } from "../../../../proto/gen/stack-versions.ts";
 import type { StackSpec } from "../../../../proto/gen/stacks.ts";
 import { withPinnedImage } from "../../../../proto/model/image/service-image.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
@@ -23,12 +23,14 @@ interface Change {
   readonly after: VariableValues;
   /** The variables that the user named. Any other keeps the value that it was deployed with. */
   readonly names: readonly string[];
+  /** Those of them that take effect even if the release has their value, as a rollback or manual change may hide it. */
+  readonly enforced: readonly string[];
 }
 
 /** `unused` are the named variables that no service gets. Throws FailedPrecondition if the change needs the project. */
 export function withVariables(
   running: PreparedStack,
-  { after, before, names }: Change,
+  { after, before, enforced, names }: Change,
 ): { readonly prepared: PreparedStack; readonly unused: readonly string[] } {
   const { name: stack } = running.spec;
   const source = sourceOf(running);
@@ -69,12 +71,44 @@ export function withVariables(
   const needs = [...changedInputs("builds", [from, to]), ...changedInputs("local", [from, to])];
   if (needs.length > 0) throw needsProject(stack, `the change affects ${needs.join(" and ")}`);
   const values = pickVariables(rendering.values, (name) => to.used.has(name));
-  const spec = mergeStack({ before: from.spec, after: to.spec, current: running.spec });
+  const repeated = enforced.filter((name) => own(after, name) === own(recorded.values, name) || !to.used.has(name));
+  const bases = [from, ...repeated.flatMap((name) => withOtherValue(name, { rendering, source, to }) ?? [])];
+  const spec = bases.reduce(
+    (current, base) => mergeStack({ before: base.spec, after: to.spec, current }),
+    running.spec,
+  );
   const isUsed = (name: string): boolean => to.used.has(name) || recorded.dotEnv !== undefined;
   return {
     prepared: { ...running, spec, source: withRendering(source, { ...rendering, values }) },
     unused: names.filter((name) => own(after, name) !== undefined && !isUsed(name)),
   };
+}
+
+/** Differs from `to` wherever the variable has an effect. Undefined if the value is invalid, or needs the project. */
+function withOtherValue(
+  name: string,
+  { rendering, source, to }: { readonly rendering: Rendering; readonly source: StoredSource; readonly to: Rendered },
+): Rendered | undefined {
+  // Another last digit keeps numbers, names and tags valid.
+  const altered = (values: VariableValues): VariableValues => {
+    const value = own(values, name);
+    return value === undefined ? values : { ...values, [name]: value.slice(0, -1) + (value.endsWith("1") ? "2" : "1") };
+  };
+  const { dotEnv, values } = rendering;
+  try {
+    const changed = { ...rendering, values: altered(values), dotEnv: dotEnv && { values: altered(dotEnv.values) } };
+    const other = render(to.spec.name, source, changed);
+    const needs = [...changedInputs("builds", [other, to]), ...changedInputs("local", [other, to])];
+    // A replaced mount would lose what its deploy added to it.
+    return needs.length === 0 && equalValues(mountsOf(other), mountsOf(to)) ? other : undefined;
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    return undefined;
+  }
+}
+
+function mountsOf({ spec }: Rendered): readonly unknown[] {
+  return spec.services.map((service) => service.spec?.task?.container?.mounts);
 }
 
 /** Looks up the images whose names have changed. */

@@ -12,6 +12,7 @@ import { own } from "../../../docker/compose/location.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { exportRelease } from "../release/export.ts";
 import type { ImageKept } from "../service/images.ts";
+import { readSettings } from "../settings/stored.ts";
 import { type StackDeployRequest, deployStack, planStack } from "../stack/deploy.ts";
 import type { StackEvent, StackResult } from "../stack/wait.ts";
 import { withNewImages, withVariables } from "./apply.ts";
@@ -116,7 +117,9 @@ async function planned(
   const running = isDeployed && (deploy || !variables) ? await exportRelease(client, { name }, onProgress) : undefined;
   const source = running && sourceOf(running);
   const isUnknown = running !== undefined && source?.rendering === undefined && (!source || usesVariables(source));
-  if (isUnknown && variables === undefined && !isImport)
+  // A removed stack has no releases, but its volumes still depend on values such as a database's password.
+  const mustKeep = variables === undefined && !isImport;
+  if (mustKeep && (isUnknown || (!isDeployed && (await readSettings(client, name)) !== undefined)))
     throw preconditionError(
       `the values that stack ${name} was deployed with are not recorded, and would be lost: first store them all with "tsswarm env import -p ${name} FILE"`,
     );
@@ -130,7 +133,8 @@ async function planned(
   const change = { revision, variables: { values: after } };
   if (running === undefined || !deploy || (isUnknown && variables === undefined))
     return { adopted: adopted.sort(), store: { change, mayBeDeployed: isDeployed } };
-  const { prepared, unused } = withVariables(running, { before, after, names });
+  const enforced = isImport ? [] : Object.keys(set);
+  const { prepared, unused } = withVariables(running, { before, after, enforced, names });
   const text = `no service of stack ${name} uses ${shortList(unused, NAMES_MAX)}: add it to the environment of one in the Compose file, or give that "env_file: .env"`;
   if (unused.length > 0 && !isImport) reportWarnings(onProgress, [asWarning("variable-unused", text)]);
   const verb = unset.length === names.length ? "unset" : "set";

@@ -4,7 +4,7 @@ import { equalValues } from "../../../../proto/base/equal.ts";
 import { errorText, isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
 import type { VariablesChange } from "../../../../proto/gen/stack-variables.ts";
-import type { Rendering, StoredSource } from "../../../../proto/gen/stack-versions.ts";
+import { type Rendering, StoredSource } from "../../../../proto/gen/stack-versions.ts";
 import type { StackSpec } from "../../../../proto/gen/stacks.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { type VariableValues, pickVariables } from "../../../../proto/model/service/stack-variables.ts";
@@ -44,7 +44,8 @@ export async function rollbackVariables(
   const unchanged = { prepared, variablesChange: { revision, variables: undefined } };
   const source = sourceOf(prepared);
   const rendering = source?.rendering;
-  if (current === undefined && (!withVariables || rendering?.stored === undefined)) return unchanged;
+  if (current === undefined && (!withVariables || rendering?.stored === undefined))
+    return { ...unchanged, prepared: await withKeptSecretsRecorded(client, rollback) };
   if (source === undefined || rendering === undefined) {
     if (source !== undefined && !usesVariables(source)) return unchanged;
     if (!withVariables) throw cannotKeep(prepared, "it does not record its own");
@@ -68,7 +69,7 @@ export async function rollbackVariables(
 async function withCurrent(client: OperationClient, recorded: Recorded): Promise<PreparedStack> {
   const { prepared, rendering: earlier, source, stored, withSecrets = false } = recorded;
   const { name } = prepared.spec;
-  if (equalValues(earlier.stored?.values, stored)) return prepared;
+  if (ranWith(recorded)) return prepared;
   // A variable that is not stored keeps the release's value, unless the stack now runs without it.
   const running = (await stackVersions(client, { name })).source?.variables ?? [];
   const isUnset = (key: string): boolean => running.some((each) => each.name === key && !each.isSet);
@@ -86,6 +87,47 @@ async function withCurrent(client: OperationClient, recorded: Recorded): Promise
   );
   const used = pickVariables(values, (key) => to.used.has(key));
   return { ...prepared, spec: { ...merged, secrets }, source: withRendering(source, { ...rendering, values: used }) };
+}
+
+/** Whether the release's services had the stored values. One that was only stored had yet to reach them. */
+function ranWith({ rendering: { dotEnv, stored: had, values }, source, stored }: Recorded): boolean {
+  const used = [...Object.keys(values), ...source.variables.map(({ name }) => name)];
+  return (
+    equalValues(had?.values, stored) &&
+    equalValues(dotEnv?.values ?? stored, stored) &&
+    used.every((name) => (own(stored, name) ?? own(values, name)) === own(values, name))
+  );
+}
+
+/** The secrets keep their content, so the first `env set` must not store the values that they had in the release. */
+async function withKeptSecretsRecorded(
+  client: OperationClient,
+  { prepared, withSecrets = false }: Rollback,
+): Promise<PreparedStack> {
+  const { name, secrets } = prepared.spec;
+  const source = sourceOf(prepared);
+  if (withSecrets || secrets.length === 0 || source?.rendering === undefined) return prepared;
+  const { rendering, variables } = source;
+  let ofSecrets: ReadonlySet<string>;
+  try {
+    ofSecrets = new Set(render(name, source, rendering).secretVariables.values());
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    return prepared;
+  }
+  const kept = pickVariables(
+    await deployedValues(client, name),
+    (key) => ofSecrets.has(key) && !variables.some((each) => each.name === key),
+  );
+  const values = { ...rendering.values, ...kept };
+  if (equalValues(values, rendering.values)) return prepared;
+  return { ...prepared, source: withRendering(source, { ...rendering, values }) };
+}
+
+async function deployedValues(client: OperationClient, stack: string): Promise<VariableValues> {
+  const control = await client.control();
+  const { source } = await control.getStackVersions({ stack, number: 0 }, { signal: client.signal });
+  return StoredSource.decode(source).rendering?.values ?? {};
 }
 
 /** The secrets that are made from a variable follow it. */

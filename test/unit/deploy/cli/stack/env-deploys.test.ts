@@ -136,3 +136,67 @@ test("another env file of this checkout reaches a stack with stored variables on
     assert.deepEqual(envOf(project, "shop_web"), ["A=laptop", "B=2"]);
   }
 });
+
+test("a rollback gives its release a value that had only been stored at the time", async (t) => {
+  const project = open(t);
+  await succeeds(project, "env", "set", "A=old", "KEY=k");
+  await project.up();
+  await succeeds(project, "env", "set", "--no-deploy", "A=rotated");
+  await succeeds(project, "env", "set", "DEBUG=on");
+  project.env = { TAG: "2" };
+  await project.up();
+  await succeeds(project, "rollback");
+  assert.deepEqual([imageOf(project), envOf(project)], ["web:1", ["A=rotated", "DEBUG=on"]]);
+});
+
+test("the first set after a rollback stores the value that a secret has kept", async (t) => {
+  const project = new BoundProject(t, {}, { ".env": "A=1\nKEY=old" });
+  project.edit({ web: WEB }, KEY);
+  await project.up();
+  project.write({ ".env": "A=2\nKEY=rotated" });
+  await project.up();
+  await succeeds(project, "rollback");
+  await succeeds(project, "env", "set", "DEBUG=on");
+  await project.up();
+  assert.deepEqual([envOf(project), secretOf(project, "shop_key")], [["A=1", "DEBUG=on"], "rotated"]);
+});
+
+test("setting a variable to its stored value undoes a rollback or manual change of what it names", async (t) => {
+  const project = open(t);
+  await succeeds(project, "env", "set", "A=1", "KEY=k", "TAG=1");
+  await project.up();
+  await succeeds(project, "env", "set", "TAG=2");
+  await succeeds(project, "rollback");
+  assert.match(await fails(project, "env", "set", "TAG=2"), /returns to release 2/);
+  await succeeds(project, "env", "set", "-y", "TAG=2");
+  assert.equal(imageOf(project), "web:2");
+  await project.run(["service", "update", "-d", "--env-add", "A=manual", "--env-add", "DEBUG=manual", "shop_web"]);
+  const { cluster } = project;
+  const endMs = cluster.fake.nowMs + 60_000;
+  cluster.until(() => cluster.fake.nowMs >= endMs);
+  await succeeds(project, "env", "set", "A=1");
+  assert.deepEqual(envOf(project), ["A=1", "DEBUG=manual"]);
+  assert.match(await succeeds(project, "env", "set", "A=1", "KEY=k", "TAG=2"), /up to date/);
+});
+
+test("the first set on a removed stack whose volumes remain needs an import", async (t) => {
+  const project = new BoundProject(t, {}, { ".env": "A=1\nPASSWORD=p" });
+  project.edit({ web: { env_file: ".env", volumes: ["data:/data"] } }, "volumes: {data: {}}");
+  await project.up();
+  project.cluster.fake.commit((tx) => {
+    for (const copy of tx.volumes.all()) tx.volumes.update({ ...copy, stack: "shop", reported: true });
+  });
+  await project.down();
+  assert.match(await fails(project, "env", "set", "A=2"), /would be lost.*env import/);
+  await succeeds(project, "env", "import", join(project.dir, ".env"));
+  await succeeds(project, "env", "set", "A=2");
+  await project.up();
+  assert.deepEqual(envOf(project), ["A=2", "PASSWORD=p"]);
+});
+
+test("setting the name of a volume to its stored value changes nothing", async (t) => {
+  const project = new BoundProject(t, {}, { ".env": "NAME=data" });
+  project.edit({ web: ["data:/data"] }, "volumes: {data: {name: '${NAME}'}}");
+  await project.up();
+  assert.match(await succeeds(project, "env", "set", "--plan", "NAME=data"), /0 to update/);
+});
