@@ -40,7 +40,7 @@ export function handlers(deps: ServiceDeps & RebalanceDeps): FeatureHandlers {
     listServices: paged(clock, (request) => listServices(store.view(), request)),
     getService: asHandler(({ ref }) => findService(store.view(), ref)),
     updateService: (request, context) => (request.undo ? undoChange : updateService)(deps, request, context),
-    removeService: (request) => removeService(deps, request),
+    removeService: (request, context) => removeService(deps, request, context),
     steerUpdate: (request) => steerUpdate(deps, request),
     listRevisions: paged(clock, (request) => listRevisions(store.view(), request)),
     rebalance: (request, context) => rebalance(deps, request, context),

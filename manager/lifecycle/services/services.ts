@@ -25,6 +25,7 @@ import { checkServiceOwnership } from "./ownership/check.ts";
 import { checkLogDriver } from "../../../proto/model/task/log-warnings.ts";
 import { logConfigOf } from "../../../proto/model/task/log-driver.ts";
 import { liveService, liveServiceNamed, liveServices } from "../../persistence/store/lookups.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { addRevision, revisionsOf } from "../../persistence/store/revisions.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
@@ -154,15 +155,19 @@ export function findService(view: ReadTx, ref: string): NormalizedService {
 
 /** Marks the service for removal. The object is deleted after its tasks have shut down. */
 export async function removeService(
-  { store }: ServiceDeps,
+  { leaderId, random, store }: ServiceDeps,
   { confirmedLosses: confirmed, ref, undoesCreate }: RefRequest,
+  context: CallContext,
 ): Promise<RemoveResponse> {
   const { id, spec } = findService(store.view(), ref);
   await store.update((tx) => {
     const service = findService(tx, id);
     const losses = [...endedByRemoval(tx, service.spec), ...forgottenPaths(tx, (each) => each.id === id)];
     checkLossesConfirmed(losses, { command: "service rm", confirmed });
-    tx.services.update({ ...service, pendingDelete: true });
+    const removed = { ...service, pendingDelete: true };
+    // The stack's release takes its author from the revision.
+    const revision = { id: newId(random), author: authorOf(tx, context, leaderId), action: "remove" };
+    tx.services.update(STACK_LABEL in spec.labels ? addRevision(tx, removed, revision) : removed);
     if (undoesCreate === true) discardFirstData(tx, service, service.meta.createdAtMs);
   });
   const warnings = [

@@ -377,6 +377,8 @@ function composeChanges({ filesDigest: digest }: LabFacts): readonly Change[] {
     { path: `${data}.filesChange.atMs`, value: 1, with: { [`${data}.volumeSeed`]: image } },
     { path: `${data}.filesChange.untouched`, value: ["other"] },
     { path: `${data}.filesChange.replaces`, value: true },
+    { path: `${data}.filesChange.replaced.subpaths`, value: ["db"] },
+    { path: `${data}.filesChange.restoresExcept.subpaths`, value: ["db"] },
     { path: `${data}.volumeSingleCopy`, value: false, with: { [`${data}.volumeSeed`]: image } },
     { path: `${data}.volumePerNode`, value: true },
     { path: `${data}.sharedStorage`, value: true },

@@ -21,7 +21,8 @@ export async function releaseNoteOf(
   const message = (request.message ?? "").trim().split("\n", 1)[0]?.slice(0, MESSAGE_LENGTH_MAX).toWellFormed() ?? "";
   const { imagesFrom } = request;
   const note = { action, message, commit: imagesFrom?.commit ?? "", isDirty: imagesFrom?.isDirty ?? false };
-  if (file === undefined || imagesFrom !== undefined) return note;
+  // A piped file may come from anywhere.
+  if (file === undefined || file === "-" || imagesFrom !== undefined) return note;
   const directory = request.localProject?.directory ?? dirname(resolve(file));
   const status = await runGit(["status", "--porcelain=v2", "--branch", "--no-ahead-behind", "--", "."], {
     directory,

@@ -13,6 +13,7 @@ import { IMAGE_LABEL } from "../../../docker/compose/stack/stack.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { deployedServices } from "../stack/deployed.ts";
 import type { PreparedStack } from "../stack/prepare.ts";
+import { encodeSource } from "../stack/stored-source.ts";
 import { stackVersions } from "../stack/versions.ts";
 import { mergeStack } from "./merge.ts";
 import { adoptedVariables, sourceOf, usesVariables, withRendering } from "./recorded.ts";
@@ -115,10 +116,10 @@ async function withKeptSecretsRecorded(
     if (!isSwarmError(error)) throw error;
     return prepared;
   }
-  const kept = pickVariables(
-    await deployedValues(client, name),
-    (key) => ofSecrets.has(key) && !variables.some((each) => each.name === key),
-  );
+  const kept = pickVariables(await deployedValues(client, name), (key) => ofSecrets.has(key));
+  // One that the files also interpolate now has two values, so only `env import` can say which to store.
+  if (variables.some(({ name: key }) => (own(kept, key) ?? own(rendering.values, key)) !== own(rendering.values, key)))
+    return { ...prepared, source: encodeSource({ ...source, rendering: undefined }) };
   const values = { ...rendering.values, ...kept };
   if (equalValues(values, rendering.values)) return prepared;
   return { ...prepared, source: withRendering(source, { ...rendering, values }) };

@@ -14,7 +14,7 @@ export const COMMIT_ROUTES: Routes = {
     const { query, signal } = request;
     const container = engine.find(query.string("container"));
     const view = container.view();
-    const own = withBody(configJson(view, requestedConfigOf(view.config)) as ImageRunConfig, await request.json());
+    const own = withBody(configJson(view, requestedConfigOf(view.config)), await request.json());
     const step = {
       config: withChanges({ ...view.imageConfig, ...own } as ImageRunConfig, query.strings("changes")),
       reference: withTag(query.string("repo"), request),

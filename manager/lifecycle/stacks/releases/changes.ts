@@ -16,7 +16,7 @@ import { isOutdated } from "../../../../proto/model/task/outdated.ts";
 import { wantsToRun } from "../../../../proto/model/task/state.ts";
 import { withoutKeptVolumes } from "../../../../proto/model/volume/anonymous.ts";
 import { liveService } from "../../../persistence/store/lookups.ts";
-import { revisionsIn } from "../../../persistence/store/revisions.ts";
+import { revisionsIn, revisionsOf } from "../../../persistence/store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { hasFailed, makesSameTasks } from "../../services/last-working.ts";
 import { driftOf } from "../plan/drift.ts";
@@ -70,11 +70,15 @@ export function withChanges(tx: WriteTx, releases: Releases, { live, newId, stac
       return note(newest, { outcome: Outcome.ROLLED_BACK });
     if (isOpen && isSameDockerDeploy(tx, { changed, current, newest })) return note(newest, { services });
   }
-  const removed = running?.services
-    .map(({ name }) => name)
-    .filter((name) => !live.some(({ spec }) => spec.name === name));
-  const last = changed.toSorted((a, b) => b.meta.createdAtMs - a.meta.createdAtMs)[0];
-  const names = shortList(last === undefined ? (removed ?? []) : changed.map(({ spec }) => spec.name), NAMES_MAX);
+  const removals = [...revisionsIn(tx, running ?? { services: [] }).values()]
+    .filter(({ spec }) => !live.some((each) => each.spec.name === spec.name))
+    .flatMap(({ serviceId }) => revisionsOf(tx, serviceId).slice(0, 1));
+  const causes = [...changed, ...removals].sort((a, b) => b.meta.createdAtMs - a.meta.createdAtMs);
+  const [last] = causes;
+  const names = shortList(
+    causes.map(({ spec }) => spec.name),
+    NAMES_MAX,
+  );
   const restored = releases.find((each) => each.outcome === Outcome.COMPLETE && hasSameSpecs(tx, each, live));
   const { fingerprints, omission, source } = restored ?? running ?? omitted(Omission.NOT_SENT);
   const release = StackVersion.create({

@@ -41,7 +41,7 @@ async function cp(words: readonly string[], members: readonly string[] = []): Pr
   const header = { size: 0, mode: 0o755, uid: 0, gid: 0, mtimeS: 0 };
   const blocks = members.map((path) => memberHeader({ ...header, path, ...(path.endsWith("/") && { type: "5" }) }));
   const containers = {
-    inspect: () => Promise.resolve({}),
+    inspect: () => Promise.resolve({ Id: "1".repeat(64), Name: "/web" }),
     statPath: (_name: string, path: string) =>
       Promise.resolve({ mode: path === "/data" ? 2 ** 31 : 0, linkTarget: "" }),
     readArchive: () => Promise.resolve(Readable.from([...blocks, TAR_END])),
@@ -59,7 +59,7 @@ async function cp(words: readonly string[], members: readonly string[] = []): Pr
   };
   const command = new Command();
   const client = { containers: () => Promise.resolve(containers), isLimitedUser: () => Promise.resolve(false) };
-  windows.addCp(command, { ...client, stdout: {} } as unknown as Context);
+  windows.addCp(command, { ...client, signal: new AbortController().signal, stdout: {} } as unknown as Context);
   await command.parseAsync(words, { from: "user" });
   return received;
 }

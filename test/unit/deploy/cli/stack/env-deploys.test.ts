@@ -200,3 +200,15 @@ test("setting the name of a volume to its stored value changes nothing", async (
   await project.up();
   assert.match(await succeeds(project, "env", "set", "--plan", "NAME=data"), /0 to update/);
 });
+
+test("after a rollback, the first env set stores no variable that a secret and a service have with two values", async (t) => {
+  const project = new BoundProject(t, {});
+  for (const release of [1, 2]) {
+    project.edit({ web: { image: `web:${release}`, environment: { KEY: "${KEY}" }, secrets: ["key"] } }, KEY);
+    project.write({ ".env": `KEY=key${release}\n` });
+    await project.up();
+  }
+  await succeeds(project, "rollback");
+  assert.deepEqual([envOf(project, "shop_web"), secretOf(project, "shop_key")], [["KEY=key1"], "key2"]);
+  assert.match((await project.run(["env", "set", "-p", "shop", "A=1"])).err, /first store them all/);
+});

@@ -194,7 +194,7 @@ test("a service of a disabled profile does not run while the deploy may yet undo
   };
   project.edit({ web: { image: "crash:2", volumes }, tool: { volumes, profiles: ["tools"] } });
   project.write({ "site/a": "2" });
-  assert.equal((await project.tryUp()).code, 1);
+  assert.match((await project.tryUp("--profile=", "--yes")).err, /stack shop was rolled back/);
   assert.deepEqual([...seen], ["1"]);
 });
 

@@ -1,16 +1,12 @@
 // The command that the page shows for an action sends the same requests as the action, and rejects the same values.
 
 import assert from "node:assert/strict";
-import { tmpdir } from "node:os";
 import { execFileSync } from "node:child_process";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import type { Action, ActionItem } from "../../../../../deploy/dashboard/api/actions.ts";
 import { type CommandOutcome, runCommand } from "../../../../support/cli/run-command.ts";
 import { RecordingDaemon } from "./recording-daemon.ts";
-
-// In a repository, the CLI would add its commit to the release of a piped file.
-process.chdir(tmpdir());
 
 const service = "web";
 const file = "services:\n  api:\n    image: api:$TAG\n";

@@ -1,7 +1,6 @@
 // The editor's check, and the actions on a deployed stack.
 
 import assert from "node:assert/strict";
-import { tmpdir } from "node:os";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import type { Action, ActionItem } from "../../../../../deploy/dashboard/api/actions.ts";
@@ -18,9 +17,6 @@ import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
 import { receiveStack } from "../../../../../proto/rpc/stack-messages.ts";
 import { runCommand } from "../../../../support/cli/run-command.ts";
 import { RecordingDaemon } from "./recording-daemon.ts";
-
-// In a repository, the CLI would add its commit to the release of a piped file.
-process.chdir(tmpdir());
 
 const WEB = "services:\n  web:\n    image: web\n";
 

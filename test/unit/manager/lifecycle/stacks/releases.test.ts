@@ -42,7 +42,10 @@ test("updating, scaling, a new secret and a removal each make a release, and a r
   const [removal, secret, , update] = cluster.releases();
   assert.deepEqual([update?.note?.action, update?.author, update?.images[WEB]], ["shop_web: update", "root", "good:2"]);
   assert.match(secret?.note?.action ?? "", /: secret set shop_password$/);
-  assert.deepEqual([removal?.note?.action, removal?.images["shop_mail"]], ["shop_mail: remove", undefined]);
+  assert.deepEqual(
+    [removal?.note?.action, removal?.author, removal?.images["shop_mail"]],
+    ["shop_mail: remove", "root", undefined],
+  );
 });
 
 test("an update that rolls back or pauses is a failed release, and its rollback is not another", async () => {
