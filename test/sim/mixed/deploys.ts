@@ -1,6 +1,7 @@
 // Deploys good and broken releases of the stack, with a job, a secret and registry credentials, renames a service
 // that has volumes, cancels deploys and rolls releases back.
 
+import { releasesOf } from "../../../manager/lifecycle/stacks/releases/history.ts";
 import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import { hasReason, preconditionError } from "../../../proto/base/errors.ts";
 import { RegistryLogin } from "../../../proto/gen/specs.ts";
@@ -12,6 +13,7 @@ import {
   StackSpec,
 } from "../../../proto/gen/stacks.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { rollbackTargetOf } from "../../../proto/model/service/releases.ts";
 import { hasEnded } from "../../../proto/model/service/stack.ts";
 import { isPaused } from "../../../proto/model/service/update-plan.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
@@ -75,27 +77,29 @@ export function deploys({ fork, isFaulty, trace }: World, configure: NonNullable
       await call({ dataChanges: (await call({ dryRun: true })).dataChanges });
     });
   };
-  const deploy: Command = async (leader) => {
-    if (leader.store.view().services.byName(WEB).length === 0) return;
-    if (isDeploying(leader.store.view())) {
-      if (random.float() < 0.1) await leader.control.cancelDeployment({ stack: STACK, requestId: "" }, LOCAL);
-      return;
-    }
-    if (random.float() < 0.15) good = good.map((spec) => ({ ...spec, name: RENAMES[spec.name] ?? spec.name }));
-    const specs = good.map((spec) => (random.float() < 0.4 ? release(spec, pick(random, KINDS)) : spec));
-    good = good.map((old) => specs.find(({ name, task }) => name === old.name && isGood(task)) ?? old);
-    await send(leader, random.float() < 0.4 ? [...specs, release(JOB, "job")] : specs, TIMEOUT_MS);
-  };
-  const rollBack: Command = async ({ control }) => {
+  const rollBack = async ({ control }: Leader): Promise<void> => {
     const [stack, options] = await exported(control, { stack: STACK, rollbackTo: 0 });
     trace(`roll back to release ${options.redeploy?.release}`);
     const messages = stackMessages(stack, { ...options, requestId: `r${(number += 1)}`, timeoutMs: TIMEOUT_MS });
     await collectPages(control.deployStack(messages, LOCAL));
     rollbacks += 1;
   };
+  const deploy: Command = async (leader) => {
+    if (leader.store.view().services.byName(WEB).length === 0) return;
+    if (isDeploying(leader.store.view())) {
+      if (random.float() < 0.1) await leader.control.cancelDeployment({ stack: STACK, requestId: "" }, LOCAL);
+      return;
+    }
+    const target = rollbackTargetOf(releasesOf(leader.store.view(), STACK));
+    if (target !== undefined && random.float() < 0.5) return rollBack(leader);
+    if (random.float() < 0.15) good = good.map((spec) => ({ ...spec, name: RENAMES[spec.name] ?? spec.name }));
+    const specs = good.map((spec) => (random.float() < 0.4 ? release(spec, pick(random, KINDS)) : spec));
+    good = good.map((old) => specs.find(({ name, task }) => name === old.name && isGood(task)) ?? old);
+    await send(leader, random.float() < 0.4 ? [...specs, release(JOB, "job")] : specs, TIMEOUT_MS);
+  };
   const isIn = (state: State) => (view: ReadTx) => view.deployments.all().some((each) => each.state === state);
   return {
-    commands: [deploy, deploy, deploy, rollBack],
+    commands: [deploy],
     look: assertReleasesWhole,
     situations: () => ({ "rollbacks to a release": rollbacks }),
     react: async (leader) => {

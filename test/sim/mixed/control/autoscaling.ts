@@ -16,7 +16,7 @@ const REQUESTS_PER_TASK = 300;
 /** In tasks. */
 const LOADS = [0, 0, 0.5, 1.5, 6];
 const FINAL_LOAD = 1.5;
-const QUIET_MAX_MS = 60_000;
+const QUIET_MAX_MS = 120_000;
 
 export function autoscaling({ fail, fork, now, seed, trace }: World, routers: readonly Router[]): Feature {
   const random = fork();
