@@ -36,7 +36,7 @@ test("a deployer's file is readable only by admins and the stack's deployers", a
   for (const reader of [ci, await user("ann", "--role", "admin")]) {
     const { stderr, stdout } = await reader(SHOW);
     assert.equal(stdout, FILE);
-    assert.match(stderr, /^Version 1, deployed by ci\b.*\n$/);
+    assert.match(stderr, /^Release 1, deployed by ci\b.*\n$/);
   }
   const other = await user("other", "--role", "deployer", "--stack", "bank");
   assert.match((await other(SHOW)).stderr, /has no access to stack shop/);
