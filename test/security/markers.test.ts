@@ -161,6 +161,11 @@ before(async () => {
   await run(`${deploy} -d`, { version: 2 });
   await run("operation wait");
   await run("stack wait bank");
+  for (const line of ["rollback --plan bank", `env set --plan -p bank PASSWORD=${MARKERS.variable}-3`])
+    assert.match(await run(line), /env\[PASSWORD\]: <hidden>/, line);
+  await run("env import -p vault -", { input: `A=${MARKERS.variable}\n` });
+  await run("env set -p vault B", { input: MARKERS.variable });
+  await run("env unset -p vault A");
   await run("service rollback -d bank_web");
   await lab.until((view) => view.wanted("bank_web").find(({ spec }) => spec.container.env[0]?.endsWith("-1")));
   await run(`service create --plan -e A=${MARKERS.variable} ${DEMO} echo ${MARKERS.variable}`);

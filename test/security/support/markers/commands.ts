@@ -10,7 +10,7 @@ export const READS: readonly string[] = lines(`
   stack ls, stack ps --no-trunc bank, stack services bank, stack wait bank, stack config --deployed bank,
   stack config --deployed bank --history, service ls, service ps --no-trunc bank_web, service history bank_web,
   service history --format json bank_web, service diff bank_web 1 2, service stats --no-stream, service logs bank_web,
-  logs -p bank,
+  logs -p bank, releases bank, releases --format json bank, env ls vault, env ls --format json vault,
   service rebalance --dry-run, why bank_web, why bank_crash, top --no-stream, diff --since 1h,
   diff --since 1h --format json, system events --since 1 --until now, system events --since 1 --until now --format json,
   system df -v, audit, audit --format json, info, version, alert ls, operation ls, capsule ls, route ls, route inspect bank.test,
@@ -23,6 +23,7 @@ export const READS: readonly string[] = lines(`
 
 /** They may fail, because they find risks or have nothing to do. */
 export const MAY_FAIL: readonly string[] = lines(`
+  status --all, status --all --format json,
   doctor, doctor --cluster, whatif --each, node reboot --plan w1, service pause bank_web, service resume bank_web,
   service promote bank_web, stack cancel bank, stack expire bank, route retry bank.test, sso inspect, swarm webhook test,
   system restore --rebuild, system upgrade --status, operation cancel deploy-, secret rm bank_key, network rm bank_default`);
