@@ -138,7 +138,7 @@ export class Operators {
     const what =
       found === undefined ? "create" : this.#pick(["update", "update", "rollback", "scale", "remove", "recreate"]);
     this.#trace(`${what} ${name}`);
-    if (what === "remove" || what === "recreate") await removeService(deps, { ref: name });
+    if (what === "remove" || what === "recreate") await removeService(deps, { ref: name }, LOCAL);
     if (what === "create" || what === "recreate") {
       const orders = { update: this.#config(name), rollback: this.#config(name) };
       const source = mount.source === SEED ? await this.#seed(store) : mount.source;

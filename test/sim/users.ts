@@ -83,7 +83,7 @@ export class Users {
       else if (what < 0.24) await this.#availability(store);
       else if (found === undefined)
         await createService(this.#deps(store), { spec: this.#spec(name, networksOf(store)) }, CONTEXT);
-      else if (what < 0.3) await removeService(this.#deps(store), { ref: name });
+      else if (what < 0.3) await removeService(this.#deps(store), { ref: name }, CONTEXT);
       else if (what < 0.42) await this.#change(store, found, { spec: this.#scaled(found.spec) });
       else if (what < 0.72) {
         const canary = random.float() < 0.2 && !isJob(found.spec) ? random.int(1, 3) : undefined;

@@ -165,9 +165,10 @@ export async function removeService(
     const losses = [...endedByRemoval(tx, service.spec), ...forgottenPaths(tx, (each) => each.id === id)];
     checkLossesConfirmed(losses, { command: "service rm", confirmed });
     const removed = { ...service, pendingDelete: true };
-    // The stack's release takes its author from the revision.
-    const revision = { id: newId(random), author: authorOf(tx, context, leaderId), action: "remove" };
-    tx.services.update(STACK_LABEL in spec.labels ? addRevision(tx, removed, revision) : removed);
+    // A stack's release takes its author from the revision.
+    const recorded = (): NormalizedService =>
+      addRevision(tx, removed, { id: newId(random), author: authorOf(tx, context, leaderId), action: "remove" });
+    tx.services.update(STACK_LABEL in spec.labels ? recorded() : removed);
     if (undoesCreate === true) discardFirstData(tx, service, service.meta.createdAtMs);
   });
   const warnings = [
