@@ -13,6 +13,7 @@ import { type ImageKept, UNPINNED } from "../service/images.ts";
 import { type ImageOptions, prepareSpecs } from "../service/prepare.ts";
 import { deployedServices } from "../stack/deployed.ts";
 import type { PreparedStack } from "../stack/prepare.ts";
+import { checkOrphans } from "./orphans.ts";
 import { mergeStack } from "./merge.ts";
 import { assumedRendering, sourceOf, withRendering } from "./recorded.ts";
 import { type Rendered, changedInputs, render } from "./render.ts";
@@ -70,6 +71,9 @@ export function withVariables(
   }
   const needs = [...changedInputs("builds", [from, to]), ...changedInputs("local", [from, to])];
   if (needs.length > 0) throw needsProject(stack, `the change affects ${needs.join(" and ")}`);
+  const deployed = { ...before, ...recorded.dotEnv?.values, ...recorded.values };
+  const replaced = pickVariables(deployed, (name) => names.includes(name) && own(after, name) !== own(deployed, name));
+  checkOrphans(running.spec, { rendered: to.spec, replaced });
   const values = pickVariables(rendering.values, (name) => to.used.has(name));
   const repeated = enforced.filter((name) => own(after, name) === own(recorded.values, name) || !to.used.has(name));
   const bases = [from, ...repeated.flatMap((name) => withOtherValue(name, { rendering, source, to }) ?? [])];

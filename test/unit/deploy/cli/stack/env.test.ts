@@ -186,3 +186,19 @@ test("a build argument needs the project, and the variable of a build secret sta
   for (const { source } of project.cluster.fake.view.stackVersions.all())
     assert.ok(!Buffer.from(source).includes("hunter2"));
 });
+
+test("a change fails if a service that has left the files would keep the old value", async (t) => {
+  const old = { environment: { A: "${A}", URL: "db://${KEY}@db" } };
+  const project = new BoundProject(t, { web: WEB, old }, {});
+  await succeeds(project, "env", "set", "A=1", "KEY=swordfish");
+  await project.up();
+  project.edit({ web: WEB });
+  await project.up();
+  for (const name of ["A", "KEY"]) {
+    const { code, err } = await project.run(["env", "set", "-p", "shop", `${name}=2`]);
+    assert.match(err, new RegExp(`shop_old is not in the stack's files, and would keep the old value of ${name},`));
+    assert.deepEqual([code, err.includes("swordfish")], [1, false]);
+  }
+  await succeeds(project, "env", "set", "B=2");
+  assert.deepEqual(envOf(project, "shop_web"), ["A=1", "B=2"]);
+});
