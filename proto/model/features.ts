@@ -65,6 +65,20 @@ export const STACK_PROJECTS: Feature = {
   otherwise: "leave out at first",
 };
 
+export const TRASH: Feature = {
+  level: 5,
+  what: "the trash",
+  fields: ["TrashItem", "Cluster.spec.trashPeriodMs?", "VolumeJob.work.purge"],
+  otherwise: "refuse",
+};
+
+export const RELEASE_SNAPSHOTS: Feature = {
+  level: 5,
+  what: "the snapshots of a release",
+  fields: ["VolumeJob.work.snapshot"],
+  otherwise: "refuse",
+};
+
 /** A feature that code refers to (`tx.allows`, `tx.require`) is exported above and must be listed here too. */
 export const FEATURES: readonly Feature[] = [
   MIGRATED_LEVEL,
@@ -74,6 +88,21 @@ export const FEATURES: readonly Feature[] = [
   BIND_SHARING,
   VOLUME_CONVERSION,
   LIMITED_VIEWERS,
+  TRASH,
+  RELEASE_SNAPSHOTS,
+  // If an older manager drops them, the data goes to the trash without an author.
+  {
+    level: 5,
+    what: "who removed a volume",
+    fields: ["VolumeJob.remover?", "VolumeJob.work.remove.skipsTrash?"],
+    otherwise: "store",
+  },
+  {
+    level: 5,
+    what: "restoring from a snapshot or the trash",
+    fields: ["VolumeRestore.source?", "VolumeJob.work.restore.source?"],
+    otherwise: "refuse",
+  },
   {
     level: 5,
     what: "keeping services on one node, which --ignore same_node turns off,",

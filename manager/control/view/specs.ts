@@ -142,7 +142,7 @@ export const clusterSpec: Mask<Specs.ClusterSpec> = maskOf<Specs.ClusterSpec>()(
       "networkIsolation",
       "autolock",
     ] as const),
-    ...(["encryptDataPath", "tunnelPort", "imageCheck", "rebootWindow", "rebootTimeZone"] as const),
+    ...(["encryptDataPath", "tunnelPort", "imageCheck", "rebootWindow", "rebootTimeZone", "trashPeriodMs"] as const),
   ],
   {
     addressPools,

@@ -53,6 +53,7 @@ const VISIBLE: { readonly [K in Kind]: Visible<K> | typeof ADMINS_ONLY } = {
     ownsStack(user, view.deployments.get(object.deploymentId)?.stack) ? object : objects.step(object),
   expiration: objects.expiry,
   fileVersion: ADMINS_ONLY,
+  trashItem: ADMINS_ONLY,
   stackEnvironment: ADMINS_ONLY,
   stackProject: ADMINS_ONLY,
   stackVersion: ADMINS_ONLY,

@@ -38,6 +38,7 @@ export const volumeJob: Mask<Jobs.VolumeJob> = maskOf<Jobs.VolumeJob>()(
   ["id", "volume", "nodeId", "peerNodeId", "ownerId", "armed"],
   {
     meta,
+    remover: () => undefined,
     work: (work) => {
       if (work.$case === "backup") return { ...work, value: { ...work.value, preCommand: undefined } };
       if (work.$case === "restoreTest") return { ...work, value: { ...work.value, options: {}, command: undefined } };
@@ -95,7 +96,7 @@ export const volumeRestore: Mask<VolumeRestore> = maskOf<VolumeRestore>()(
     ...(["id", "volume", "nodeId", "hostname", "destinationName", "snapshotId", "overwrite", "services"] as const),
     ...(["phase", "phaseAtMs", "epoch", "stop", "groupId", "isCancelled", "author"] as const),
   ],
-  { meta, error: hiddenText, warnings: () => [], needs: () => [] },
+  { meta, error: hiddenText, warnings: () => [], needs: () => [], source: () => undefined },
 );
 
 /** A deployer sees the errors of their own services' and volumes' backups. */

@@ -180,6 +180,11 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
   stackEnvironment: () => ({ type: "stack", about: {} }),
   stackProject: () => ({ type: "stack", about: {} }),
   stackVersion: () => ({ type: "stack", about: {} }),
+  trashItem: ({ content, isPurging, name, stack }) => ({
+    type: "trash",
+    about: { name, stack, kind: content?.$case === "deployed" ? "stack" : content?.$case },
+    facts: { state: isPurging ? "purging" : "restorable" },
+  }),
   expiration: (expiry) => ({
     type: "expiry",
     about: { name: expiry.stack, stack: expiry.stack, lifetime: printLifetime(expiry.lifetimeMs) },

@@ -13,7 +13,7 @@ export { hasFailed, hasSucceeded, isFinished } from "../../../proto/model/volume
 /** How long a command waits for a node to delete a copy. The job ends then, even if the leader has changed. */
 export const REMOVAL_MS = 60_000;
 
-export interface NewJob extends Pick<VolumeJob, "id" | "nodeId" | "ownerId" | "volume"> {
+export interface NewJob extends Pick<VolumeJob, "id" | "nodeId" | "ownerId" | "remover" | "volume"> {
   readonly work: NonNullable<VolumeJob["work"]>;
   readonly peerNodeId?: string;
 }

@@ -38,6 +38,7 @@ import type {
 } from "../../../proto/model/monitoring/webhook.ts";
 import type { NormalizedSignIn, NormalizedSsoProvider } from "../../../proto/model/users/sso.ts";
 import type { NormalizedUser, NormalizedUserCa } from "../../../proto/model/users/user.ts";
+import type { NormalizedTrashItem } from "../../../proto/model/trash.ts";
 import type { SlotName } from "./slot-name.ts";
 import type { NormalizedExpiry } from "../../../proto/model/service/expiry.ts";
 
@@ -144,6 +145,15 @@ export interface Types {
   };
   readonly stackProject: { readonly object: NormalizedStackProject; readonly lookups: { readonly byStack: string } };
   readonly expiration: { readonly object: NormalizedExpiry; readonly lookups: { readonly byStack: string } };
+  readonly trashItem: {
+    readonly object: NormalizedTrashItem;
+    readonly lookups: {
+      readonly byName: string;
+      readonly byStack: string;
+      /** Items other than volumes have the key "". */
+      readonly byNode: string;
+    };
+  };
   readonly userCa: { readonly object: NormalizedUserCa; readonly lookups: unknown };
   readonly user: {
     readonly object: NormalizedUser;

@@ -43,6 +43,7 @@ import { StackProject } from "../../../proto/gen/stack-projects.ts";
 import { StackEnvironment } from "../../../proto/gen/stack-variables.ts";
 import { StackVersion } from "../../../proto/gen/stack-versions.ts";
 import { Deployment, DeploymentStep, StackExpiry } from "../../../proto/gen/stacks.ts";
+import { TrashItem } from "../../../proto/gen/trash.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
 import { Alert, ImageCheck, Webhook, WebhookMessage } from "../../../proto/gen/alerts.ts";
 import { ClusterCheck } from "../../../proto/gen/readiness.ts";
@@ -279,6 +280,16 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     message: StackProject,
     normalize: withMeta,
     lookups: { byStack: by(({ stack }) => stack) },
+    secrets: {},
+  },
+  trashItem: {
+    message: TrashItem,
+    normalize: withMeta,
+    lookups: {
+      byName: by(({ name }) => name),
+      byStack: by(({ stack }) => stack),
+      byNode: by(({ content }) => (content?.$case === "volume" ? content.value.nodeId : "")),
+    },
     secrets: {},
   },
   expiration: {

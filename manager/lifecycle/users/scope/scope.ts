@@ -39,6 +39,7 @@ const RULES: { readonly [K in Kind]: ((object: Objects[K], scope: Scope) => bool
   stackEnvironment: ({ stack }, scope) => scope.hasStack(stack),
   stackProject: ({ stack }, scope) => scope.hasStack(stack),
   stackVersion: ({ stack }, scope) => scope.hasStack(stack),
+  trashItem: ({ stack }, scope) => scope.hasStack(stack),
   expiration: ({ stack }, scope) => scope.hasStack(stack),
   volume: (copy, scope) => scope.hasCopy(copy) || scope.mayMount(copy.name),
   volumeMove: ({ volumes }, scope) => volumes.some((name) => scope.seesVolume(name)),

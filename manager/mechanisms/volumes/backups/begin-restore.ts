@@ -5,7 +5,7 @@ import type { WarningText } from "../../../../proto/base/warning.ts";
 import type { ListedBackup } from "../../../../proto/gen/backup-control.ts";
 import { VolumeRestore } from "../../../../proto/gen/backups.ts";
 import type { Mount, MountedImage } from "../../../../proto/gen/specs.ts";
-import { RestoreWork } from "../../../../proto/gen/volume-jobs.ts";
+import { type RestoreSource, RestoreWork } from "../../../../proto/gen/volume-jobs.ts";
 import type { NodeNeeds } from "../../../../proto/gen/volumes.ts";
 import { nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedTask } from "../../../../proto/model/objects.ts";
@@ -31,6 +31,8 @@ export interface NewRestore {
   readonly backup: ListedBackup;
   /** Project files to restore instead. `backup` then names only the volume and its stack. */
   readonly seed?: MountedImage;
+  /** A snapshot or trash entry to restore instead. `backup` then names only the volume, its stack and its capacity. */
+  readonly source?: RestoreSource;
   /** The volume to write. */
   readonly volume: string;
   readonly newId: NewId;
@@ -57,12 +59,12 @@ export interface BegunRestore {
 
 /** Writes the restore and its job, or throws a SwarmError before it writes anything. */
 export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunRestore {
-  const { authorize, backup, groupId = "", newId, overwrite = false, seed, stop = false, volume } = request;
+  const { authorize, backup, groupId = "", newId, overwrite = false, seed, source, stop = false, volume } = request;
   const { destination: destinationName, id: snapshotId } = backup;
   checkVolumeStart(tx, { kind: "restore", volume, overrides: overwrite ? SWITCHING : [] });
   if (tx.volumeRestores.count() >= RESTORES_MAX) throw exhausted("too many volumes were restored in the last hour");
   const [destination] = tx.backupDestinations.byName(destinationName);
-  if ((destination ?? seed) === undefined) throw notFound(noDestinationText(destinationName));
+  if ((destination ?? seed ?? source) === undefined) throw notFound(noDestinationText(destinationName));
   const mounts = ownersOf(tx, volume).map((owner) => owner.mount);
   const sized = mounts.find((mount) => sizedOptionsOf(mount) !== undefined);
   const mount = sized ?? mounts[0];
@@ -73,7 +75,7 @@ export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunResto
     limits: request.limits,
     node: request.node,
     isSized: options !== undefined || backup.capacityBytes > 0,
-    isSeed: seed !== undefined,
+    needsRestic: (seed ?? source) === undefined,
   });
   const tasks = tasksInTheWay(tx, { volume, services, nodeId: node.id });
   const users = [...services, ...tasks.map(({ serviceName }) => serviceName)];
@@ -92,6 +94,7 @@ export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunResto
       groupId,
       services,
       needs,
+      source,
       author: tx.author,
       phaseAtMs: tx.atMs,
     }),
@@ -110,11 +113,13 @@ export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunResto
     stagedId: id,
     destinationId: destination?.id ?? "",
     seed,
+    source,
     options: options ?? {},
     labels: { ...restoredLabels(mount, tx.atMs), ...(label === undefined ? {} : { [STACK_LABEL]: label }) },
   });
   tx.volumeRestores.create(restore);
-  createJob(tx, { id: newId(), ownerId: id, volume, nodeId: node.id, work: { $case: "restore", value } });
+  const peerNodeId = source === undefined || source.nodeId === node.id ? "" : source.nodeId;
+  createJob(tx, { id: newId(), ownerId: id, volume, nodeId: node.id, peerNodeId, work: { $case: "restore", value } });
   return { restore, backup, warnings };
 }
 

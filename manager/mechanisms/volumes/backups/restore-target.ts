@@ -48,8 +48,8 @@ export interface RestoreRequest {
   /** The user's choice. */
   readonly node: NormalizedNode | undefined;
   readonly isSized: boolean;
-  /** The source is project files, which need no restic. */
-  readonly isSeed?: boolean;
+  /** False unless the source is a backup. */
+  readonly needsRestic?: boolean;
   /** Those of the deployer who requests it. */
   readonly limits?: NodeNeeds | undefined;
   /** The resource limits of a restore test's command. */
@@ -148,10 +148,12 @@ function bestOf(
 
 function whyUnusable(
   node: NormalizedNode,
-  { enforced = [], isSeed = false, isSized }: RestoreRequest,
+  { enforced = [], isSized, needsRestic = true }: RestoreRequest,
 ): string | undefined {
   if (node.status.state !== NodeStatus_State.READY) return `node ${nodeName(node)} is not ready: wait for it`;
   const [unfit] = unenforcedOn(node, enforced).map((kind) => rejectedByLimit(node, kind));
   if (unfit !== undefined) return `node ${nodeName(node)} cannot run the command (${unfit.message}): ${unfit.remedy}`;
-  return whyUnsupported(node, isSeed ? undefined : "restic") ?? (isSized ? whyUnsupported(node, "btrfs") : undefined);
+  return (
+    whyUnsupported(node, needsRestic ? "restic" : undefined) ?? (isSized ? whyUnsupported(node, "btrfs") : undefined)
+  );
 }
