@@ -27,7 +27,7 @@ const VIEWER = words(`version, info, openPast, readPast, diffPast, getCluster, g
   listVolumeOperations, listOperations, getOperation,
   listClusterVolumes, listNetworks, getNetwork, listServices, getService, listRevisions, listReleases, watchDeployment, listTasks,
   getTask, listBackupStates, listBackupSummaries, listRoutes, getRouteCa, why, stats, listFiles, getFile, watch, createDashboardLink,
-  listAlerts, checkImages, getTunnel, GET /_ping, HEAD /_ping, GET /version, GET /info, GET /events,
+  listAlerts, listTrash, checkImages, getTunnel, GET /_ping, HEAD /_ping, GET /version, GET /info, GET /events,
   GET /networks, GET /networks/, GET /networks/{ref}, GET /secrets, GET /secrets/{ref}, GET /configs,
   GET /configs/{ref}, GET /swarm, GET /nodes, GET /nodes/{ref}, GET /services, GET /services/{ref}, GET /tasks,
   GET /tasks/{ref}, POST /tsswarm/rpc`);
@@ -38,7 +38,7 @@ const DEPLOYER = words(`createNetwork, removeNetwork, createService, updateServi
   maintainBackupDestination, GET /volumes, GET /volumes/{ref}, DELETE /volumes/{ref},
   postponeExpiry, getStackVersions, exportRelease, dismissBackupAlerts, listDirectoryVolumes, compareDirectory, replaceVolume,
   getStackVariables, setStackVariables,
-  startBackup, listBackups, restoreVolume, restoreVolumes, cancelVolumeRestore, watchBackup,
+  restoreTrash, startBackup, listBackups, restoreVolume, restoreVolumes, cancelVolumeRestore, watchBackup,
   startRestoreTest, cancelRestoreTest, cancelVolumeOperation, cancelOperation,
   exec, portForward, copyFiles, storeFiles, replicateFiles, sendImage, resolveImage, POST /networks/create, DELETE /networks/{ref}, POST /secrets/create,
   POST /secrets/{ref}/update, DELETE /secrets/{ref}, POST /configs/create, POST /configs/{ref}/update,

@@ -50,6 +50,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "listBackupDestinations",
   "listBackupStates",
   "listBackupSummaries",
+  "listTrash",
   "listBackups",
   "watchBackup",
   "listNetworks",

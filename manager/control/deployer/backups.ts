@@ -51,7 +51,7 @@ export function ownBackups(deps: BackupDeps & NodeQueryDeps, user: NormalizedUse
   return Object.fromEntries(OWN_METHODS.map((name) => [name, handlers[name]])) as OwnHandlers;
 }
 
-function accessOf(deps: BackupDeps, user: NormalizedUser): BackupAccess {
+export function accessOf(deps: BackupDeps, user: NormalizedUser): BackupAccess {
   const requireVolume = (view: ReadTx, volume: string, label?: string): string => {
     const reported = view.volumes.byName(volume).find((copy) => ownsStack(user, copy.stack))?.stack;
     const stack = new StackNames(view, user).stackOf(volume, reported ?? label);

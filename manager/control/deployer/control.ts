@@ -37,6 +37,7 @@ import { admitSchedules } from "./quotas/backups.ts";
 import { type Labelled, Review, stackOf } from "./review.ts";
 import { checkNotFromDocker, deployOwnStack } from "./stack.ts";
 import { checkExec, logAccess, ownCapsules } from "./streams.ts";
+import { ownTrash } from "./trash.ts";
 import { ownVolumes } from "./volumes.ts";
 import { type RunDeps, runService } from "../../features/one-off/handlers.ts";
 import { operationHandlers } from "../../control/operations.ts";
@@ -119,6 +120,7 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
 
     ...ownVolumes(unguarded, user),
     ...backups,
+    ...ownTrash(unguarded, user),
     watchBackup: ({ ref }, context) => {
       const isIn = (state: ReadTx): boolean =>
         (state.backupStates.get(ref) ?? state.volumeRestores.get(ref)) !== undefined;

@@ -31,6 +31,7 @@ import { type Mask, each, maskOf } from "./mask.ts";
 import { file, network, node, tunnelSupport, protection } from "./objects.ts";
 import { listedBackupSummaries } from "./restore-tests.ts";
 import { certificateNote, listedRoutes } from "./routes.ts";
+import { listedTrash } from "./trash.ts";
 import { type Reader, owns, visibleObject } from "./visible.ts";
 import type { ListOperationsResponse } from "../../../proto/gen/operations.ts";
 import { operation } from "./operations.ts";
@@ -95,6 +96,7 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
   listBackupStates: (reader) =>
     maskOf<ListBackupStatesResponse>()([], { states: each(visible("backupState", reader)) }),
   listBackupSummaries: listedBackupSummaries,
+  listTrash: () => listedTrash,
   listNetworks: () => maskOf<Control.ListNetworksResponse>()([], { networks: each(network) }),
   getNetwork: (reader) =>
     maskOf<Control.NetworkDetails>()(["tasksOmitted", "warnings", "encrypted"], {

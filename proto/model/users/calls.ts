@@ -28,6 +28,7 @@ const ALTERNATIVES = {
   run: ["service ls", "service run SERVICE COMMAND"],
   volumes: ["volume ls --cluster"],
   backups: ["volume ls --cluster", "volume backups"],
+  trash: ["trash ls"],
   images: ["service ls", "image ls"],
   build: ["service ls", "build PATH"],
 } as const;

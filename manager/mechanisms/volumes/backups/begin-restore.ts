@@ -61,7 +61,9 @@ export interface BegunRestore {
 export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunRestore {
   const { authorize, backup, groupId = "", newId, overwrite = false, seed, source, stop = false, volume } = request;
   const { destination: destinationName, id: snapshotId } = backup;
-  checkVolumeStart(tx, { kind: "restore", volume, overrides: overwrite ? SWITCHING : [] });
+  // The copies that several nodes had of one volume are restored as a group, which was checked for its first.
+  const isFurtherCopy = groupId !== "" && tx.volumeRestores.byVolume(volume).some((each) => each.groupId === groupId);
+  if (!isFurtherCopy) checkVolumeStart(tx, { kind: "restore", volume, overrides: overwrite ? SWITCHING : [] });
   if (tx.volumeRestores.count() >= RESTORES_MAX) throw exhausted("too many volumes were restored in the last hour");
   const [destination] = tx.backupDestinations.byName(destinationName);
   if ((destination ?? seed ?? source) === undefined) throw notFound(noDestinationText(destinationName));

@@ -125,6 +125,7 @@ const VOLUMES: Requests = {
   cancelRestoreTest: (t) => ({ ref: data(t).volume }),
   restoreVolume: (t) => ({ volume: `${OWN.name}_data`, target: rpc(t).ref, overwrite: true, stop: true }),
   restoreVolumes: (t) => ({ ...stack(t), overwrite: true, stop: true }),
+  restoreTrash: (t) => [{ ref: t.name }, { ref: `${OWN.name}_data`, target: rpc(t).ref, overwrite: true, stop: true }],
   cancelVolumeRestore: (t) => ({ ref: data(t).volume }),
   listDirectoryVolumes: ({ name }) => ({ ref: name }),
   compareDirectory: ({ name }) => ({ stack: name, query: DirectoryQuery.create({ volume: `${name}_data` }) }),

@@ -41,6 +41,7 @@ export const CONTROL: Readonly<Record<string, readonly object[]>> = {
     .map(({ id }) => ({ ref: operationId("deploy", { key: id }) })),
   listClusterVolumes: [{ ...ALL, sizes: true }],
   listBackupStates: [{ destination: "" }],
+  listTrash: [{ ref: "" }],
   listBackupSummaries: [{ destination: "" }],
   listNetworks: [ALL],
   getNetwork: [{ ref: "shop_back" }],

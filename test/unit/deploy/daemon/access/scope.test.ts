@@ -173,6 +173,8 @@ const AIMED: Readonly<Record<string, (names: Names) => object>> = {
   listBackups: volume,
   restoreVolume: volume,
   restoreVolumes: ofStack,
+  listTrash: ({ stack }) => ({ ref: stack }),
+  restoreTrash: ({ stack }) => ({ ref: stack }),
   listDirectoryVolumes: ({ stack }) => ({ ref: stack }),
   compareDirectory: (names) => ({ stack: names.stack, query: { ...volume(names), edits: new Uint8Array() } }),
   replaceVolume: (names) => ({ ...volume(names), ...ofStack(names) }),

@@ -1,0 +1,54 @@
+// Reads and creates the records of the trash.
+
+import { exhausted } from "../../../proto/base/errors.ts";
+import { type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
+import { TrashItem } from "../../../proto/gen/trash.ts";
+import { type TrashedVolume, TrashedVolume_Cause as Cause } from "../../../proto/gen/trashed-volumes.ts";
+import { withMeta } from "../../../proto/model/service/stack.ts";
+import type { NormalizedTrashItem, TrashKind } from "../../../proto/model/trash.ts";
+import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
+
+/** The limit for a stack is lower, so that one deployer cannot keep the others from removing anything. */
+const ITEMS_MAX = { stack: 1_000, cluster: 20_000 };
+
+export type VolumeItem = NormalizedTrashItem & {
+  readonly content: { readonly $case: "volume"; readonly value: TrashedVolume };
+};
+
+export function isVolumeItem(item: NormalizedTrashItem): item is VolumeItem {
+  return item.content?.$case === "volume";
+}
+
+export function kindOf({ content }: NormalizedTrashItem): TrashKind {
+  if (content?.$case !== "volume") return content?.$case === "backups" ? "backups" : "stack";
+  return content.value.cause === Cause.REPLACED ? "replaced" : "volume";
+}
+
+export function newestFirst<Item extends NormalizedTrashItem>(items: readonly Item[]): readonly Item[] {
+  return items.toSorted((a, b) => b.removedAtMs - a.removedAtMs || (a.id < b.id ? -1 : 1));
+}
+
+/** Records something that this transaction removes. */
+export function addToTrash(tx: WriteTx, item: Pick<TrashItem, "content" | "id" | "name" | "stack">): void {
+  tx.trashItems.create(withMeta({ ...TrashItem.create(), ...item, removedAtMs: tx.atMs, author: tx.author }));
+}
+
+/** Call it before a request adds to the trash. A full trash rejects the request, because nothing may go early. */
+export function checkTrashRoom(view: ReadTx, stack: string): void {
+  const isStackFull = stack !== "" && view.trashItems.byStack(stack).length >= ITEMS_MAX.stack;
+  if (!isStackFull && view.trashItems.count() < ITEMS_MAX.cluster) return;
+  const held = isStackFull ? `${ITEMS_MAX.stack} items of stack ${stack}` : `${ITEMS_MAX.cluster} items`;
+  throw exhausted(
+    `the trash is full, with ${held}: wait until some expire, or have an admin run "tsswarm trash purge"`,
+  );
+}
+
+/** The restore in progress that reads the item. */
+export function restoreFrom(view: ReadTx, { content: { value } }: VolumeItem): VolumeRestore | undefined {
+  return view.volumeRestores
+    .all()
+    .find(
+      ({ phase, source }) =>
+        phase < Phase.COMPLETE && source?.nodeId === value.nodeId && source.data?.value === value.entryId,
+    );
+}
