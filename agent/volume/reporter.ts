@@ -52,8 +52,14 @@ export class VolumeReporter {
     return this.#leader !== undefined;
   }
 
-  readonly serve = (open: VolumesOpen, signal: AbortSignal): AsyncIterable<StreamFrame> =>
-    open.directory === undefined ? this.#inventory.list(open, signal) : this.#compare(open.directory, signal);
+  readonly serve = (open: VolumesOpen, signal: AbortSignal): AsyncIterable<StreamFrame> => {
+    if (open.history !== undefined) return this.#history(open.history, signal);
+    return open.directory === undefined ? this.#inventory.list(open, signal) : this.#compare(open.directory, signal);
+  };
+
+  async *#history(name: string, signal: AbortSignal): AsyncGenerator<StreamFrame, void, undefined> {
+    yield* (await import("./btrfs/history/answer.ts")).answerHistory(this.#options.volumes, name, signal);
+  }
 
   async *#compare(query: DirectoryQuery, signal: AbortSignal): AsyncGenerator<StreamFrame, void, undefined> {
     yield* (await import("./sent/compare.ts")).answerQuery(this.#options, query, signal);
