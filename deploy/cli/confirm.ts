@@ -21,7 +21,12 @@ export function confirmUnless(context: Context, yes: boolean | undefined): (ques
 }
 
 /** Returns whether the user confirmed the warning. End of input and an endless line count as no. */
-export async function confirmed({ signal, stderr, stdin }: Context, warning: string): Promise<boolean> {
+export async function confirmed(context: Context, warning: string): Promise<boolean> {
+  return (await answerTo(context, `${warning}\nAre you sure you want to continue? [y/N] `)).toLowerCase() === "y";
+}
+
+/** Returns the line that the user types, or "" for end of input and an endless line. */
+export async function answerTo({ signal, stderr, stdin }: Context, prompt: string): Promise<string> {
   const asking = createInterface({ input: stdin, output: stderr });
   let bytes = 0;
   const count = (piece: Buffer | string): void => {
@@ -32,9 +37,7 @@ export async function confirmed({ signal, stderr, stdin }: Context, warning: str
   try {
     // `question` never resolves if the input ends.
     const ended = new Promise<string>((resolve) => asking.once("close", () => resolve("")));
-    const question = asking.question(`${warning}\nAre you sure you want to continue? [y/N] `, { signal });
-    const answer = await Promise.race([question, ended]);
-    return answer.trim().toLowerCase() === "y";
+    return (await Promise.race([asking.question(prompt, { signal }), ended])).trim();
   } finally {
     stdin.off("data", count);
     asking.close();

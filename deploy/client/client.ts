@@ -9,6 +9,7 @@ import type { NetworkClient } from "./api/networks.ts";
 import type { SystemClient } from "./api/system.ts";
 import { withChecks } from "./compatibility.ts";
 import { type Transports, isRemote } from "./transport/transports.ts";
+import { type StackConfirmation, confirmingStacks } from "./protected-stacks.ts";
 
 export interface DaemonClient extends Pick<Transports, "local" | "control"> {
   readonly containers: () => Promise<ContainerClient>;
@@ -22,6 +23,8 @@ export interface DaemonClient extends Pick<Transports, "local" | "control"> {
   /** A client that may use any manager of the context, for a command that otherwise stays with the first. */
   readonly onAnyManager?: () => DaemonClient;
   readonly isRemote: () => Promise<boolean>;
+  /** Says how later calls confirm protected stacks. Until then, a deployer's call that needs such a name fails. */
+  readonly confirmStacks: (confirmation: StackConfirmation) => void;
   /** Whether the caller is a viewer or deployer, whose attempts to use node-level objects are denied and audited. */
   readonly isLimitedUser: () => Promise<boolean>;
   /** How the daemon was last started. Undefined if it is remote or has not run since the host booted. */
@@ -29,10 +32,11 @@ export interface DaemonClient extends Pick<Transports, "local" | "control"> {
 }
 
 export function createDaemonClient(unchecked: Transports): DaemonClient {
+  let confirming = <C extends object>(client: C): C => client;
   const transports: Transports = {
     ...unchecked,
-    local: async () => withChecks(await unchecked.local(), unchecked.local),
-    control: async () => withChecks(await unchecked.control(), unchecked.local),
+    local: async () => withChecks(confirming(await unchecked.local()), unchecked.local),
+    control: async () => withChecks(confirming(await unchecked.control()), unchecked.local),
   };
   const { control, http, local, socketPath } = transports;
   return {
@@ -43,6 +47,9 @@ export function createDaemonClient(unchecked: Transports): DaemonClient {
     builds: async () => new (await import("./api/builds.ts")).BuildClient(await http()),
     system: async () => new (await import("./api/system.ts")).SystemClient(transports),
     dial: async () => (await import("./transport/hijacked.ts")).hijacked(await (await http()).dial()),
+    confirmStacks: (confirmation) => {
+      confirming = confirmingStacks(confirmation);
+    },
     isRemote: () => isRemote(transports),
     isLimitedUser: async () =>
       (await transports.mayBeUser?.()) === true &&

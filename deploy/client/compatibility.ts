@@ -32,8 +32,13 @@ export function withChecks<C extends object>(client: C, local: Daemon["local"]):
   });
 }
 
-async function* replay(messages: readonly object[]): AsyncGenerator<object> {
-  for (const message of messages) yield await Promise.resolve(message);
+/** It can be read again, for a call that is repeated. */
+function replay(messages: readonly object[]): AsyncIterable<object> {
+  return {
+    async *[Symbol.asyncIterator]() {
+      for (const message of messages) yield await Promise.resolve(message);
+    },
+  };
 }
 
 /** An operation with several steps calls it first, so that it fails before it changes anything. */

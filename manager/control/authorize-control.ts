@@ -34,7 +34,9 @@ export function authorizeControl(control: ClusterControl, deps: ControlDeps & Ad
     if (limitedUser(context) === undefined) return invoke(control, { ...call, context });
     // Admitting an image can take minutes, in which the user may lose their rights, so they are authorized again after
     // it.
-    const own = intercept(ControlService, (admitted) => invoke(deployerControl(deps, authorized()), admitted));
+    const own = intercept(ControlService, (admitted) =>
+      invoke(deployerControl(deps, authorized(), caller.typedNames), admitted),
+    );
     const scope = scopeOf(deps.store.view(), user);
     if (scope === undefined) return invoke(restrictReads(control, deps, user), { ...call, context });
     const handlers = permissionOf(rule) === "deploy" ? admitImages(own, deps, user) : scopedReads(control, deps, scope);

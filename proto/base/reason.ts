@@ -11,6 +11,8 @@ interface ErrorReasons {
   "other-project": never;
   /** A call would end backups or replicas, or remove backups. Repeating it with `losses` confirms that. */
   "protection-ends": "losses";
+  /** A call would remove a protected stack or overwrite its data. Repeating it with `stack` as a typed name confirms that. */
+  "stack-protected": "stack";
   /** A long operation blocks the request. `id` is for `operation wait` and `operation cancel`. */
   "operation-running": "id" | "kind";
   /** The server's release does not have the call. */

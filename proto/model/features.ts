@@ -111,6 +111,7 @@ export const FEATURES: readonly Feature[] = [
   },
   { level: 5, what: "container_name", fields: ["TaskSpec.discovery.containerName?"], otherwise: "leave out at first" },
   STACK_PROJECTS,
+  { level: 5, what: "protecting a stack", fields: ["StackProtection"], otherwise: "refuse" },
   { level: 5, what: "storing the variables of a stack", fields: ["StackEnvironment"], otherwise: "refuse" },
   // If an older manager drops them, the earlier releases can no longer be restored, and the next leader records the stack.
   {

@@ -18,10 +18,12 @@ export const REQUEST_OBJECTS: Readonly<Partial<Record<CallName, (request: never)
   createService: service,
   updateService: service,
   planService: service,
-  deployStack: ({ part }: DeployStackRequest) =>
-    (part?.services ?? []).flatMap(({ renewsVolumes, spec }) =>
+  deployStack: ({ part }: DeployStackRequest) => [
+    ...(part?.isProtected === true ? [["stackProtection", {}] as const] : []),
+    ...(part?.services ?? []).flatMap(({ renewsVolumes, spec }) =>
       service({
         spec: renewsVolumes === true && spec?.task ? { ...spec, task: { ...spec.task, volumeRenewal: "" } } : spec,
       }),
     ),
+  ],
 };

@@ -10,7 +10,14 @@ export type Caller =
   /** `user` is only recorded and grants no permissions. Absent means root. A relayed caller came through the leader. */
   | { readonly kind: "local"; readonly user?: string; readonly isRelayed?: true }
   /** Proved that it holds the key. Each call looks up `keyHash`, which with single sign-on is the sign-in's ID. */
-  | { readonly kind: "user"; readonly name: string; readonly keyHash: string; readonly addr: string }
+  | {
+      readonly kind: "user";
+      readonly name: string;
+      readonly keyHash: string;
+      readonly addr: string;
+      /** The protected stacks that the user has confirmed for this call. They grant no permissions. */
+      readonly typedNames?: readonly string[];
+    }
   | { readonly kind: "anonymous"; readonly addr: string }
   /** The certificate has expired and is unverified. Code that relies on it must check its signature. */
   | { readonly kind: "expired"; readonly addr: string; readonly certificate: string }
@@ -55,3 +62,6 @@ export const LEVEL_HEADER = "tsswarm-level";
 
 /** The header in which a local root caller names its user. */
 export const USER_HEADER = "tsswarm-user-bin";
+
+/** The header in which a user confirms protected stacks, with their names separated by spaces. */
+export const TYPED_NAMES_HEADER = "tsswarm-confirm";

@@ -5,11 +5,20 @@
 import { Metadata } from "@grpc/grpc-js";
 import { SwarmError, invalid } from "../base/errors.ts";
 import { LEVEL } from "../model/levels.ts";
-import { type CallContext, type Caller, USER_HEADER, sanitizeUserName, LEVEL_HEADER } from "./caller.ts";
+import {
+  type CallContext,
+  type Caller,
+  TYPED_NAMES_HEADER,
+  USER_HEADER,
+  sanitizeUserName,
+  LEVEL_HEADER,
+} from "./caller.ts";
 
 const HEADER = "tsswarm-forwarded-from";
 /** Large enough for a certificate. */
 const LENGTH_MAX = 8_192;
+/** The names must fit into a forwarded call's header. */
+const TYPED_NAMES_LENGTH_MAX = 4_096;
 
 /** Builds a call's headers, on behalf of `caller` if given. */
 export function callerHeaders(caller: Caller | undefined, user?: string): Metadata {
@@ -27,6 +36,11 @@ export function originalCaller(
 ): Pick<CallContext, "caller" | "forwardedBy" | "forwarderKeyHash"> {
   const [value] = headers.get(HEADER);
   if (value === undefined) {
+    const [typed] = headers.get(TYPED_NAMES_HEADER);
+    if (caller.kind === "user" && typeof typed === "string") {
+      if (typed.length > TYPED_NAMES_LENGTH_MAX) throw invalid("too many stacks are confirmed at once");
+      return { caller: { ...caller, typedNames: typed.split(" ") } };
+    }
     const [user] = caller.kind === "local" ? headers.get(USER_HEADER) : [];
     return { caller: user === undefined ? caller : { kind: "local", user: sanitizeUserName(user.toString()) } };
   }
@@ -56,11 +70,13 @@ function readCaller(value: string): Caller | undefined {
     if (error instanceof SyntaxError || error instanceof URIError) return undefined;
     throw error;
   }
-  const { kind, addr, certificate, nodeId, role, clusterId, user, name, keyHash } = read;
+  const { kind, addr, certificate, nodeId, role, clusterId, user, name, keyHash, typedNames } = read;
   if (kind === "local") return typeof user === "string" ? { kind, user: sanitizeUserName(user) } : { kind };
   if (typeof addr !== "string") return undefined;
-  if (kind === "user")
-    return typeof name === "string" && typeof keyHash === "string" ? { kind, name, keyHash, addr } : undefined;
+  if (kind === "user") {
+    if (typeof name !== "string" || typeof keyHash !== "string") return undefined;
+    return { kind, name, keyHash, addr, ...(Array.isArray(typedNames) && { typedNames: typedNames.map(String) }) };
+  }
   if (kind === "anonymous") return { kind, addr };
   if (kind === "expired") return typeof certificate === "string" ? { kind, addr, certificate } : undefined;
   const isRole = role === "worker" || role === "manager";

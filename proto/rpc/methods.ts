@@ -27,6 +27,8 @@ export interface CallOptions {
   readonly forwardedFor?: Caller;
   /** On the local socket, the user who is acting as root. */
   readonly user?: string | undefined;
+  /** For a user's client: the protected stacks that they have confirmed. */
+  readonly typedNames?: readonly string[];
 }
 
 /** One function per method. Every failure is a SwarmError with the server's code and message. */

@@ -16,6 +16,7 @@ export async function* stackMessages(
     part: { ...StackSpec.create(), ...part },
   });
   yield { options: DeployOptions.create({ ...options, stack: stack.name }), part: undefined };
+  if (stack.isProtected === true) yield message({ isProtected: true });
   for (const networks of batchesOf(stack.networks, NetworkSpec)) yield message({ networks });
   for (const secrets of batchesOf(stack.secrets, StackFile)) yield message({ secrets });
   for (const configs of batchesOf(stack.configs, StackFile)) yield message({ configs });
@@ -35,7 +36,7 @@ export async function receiveStack(
     objects += part.networks.length + part.secrets.length + part.configs.length + part.services.length;
     bytes +=
       DeployStackRequest.encode(request).finish().length - (parts.length === 0 ? (options?.source?.length ?? 0) : 0);
-    checkStackSize({ objects: Math.max(objects, parts.length), bytes });
+    checkStackSize({ objects: Math.max(objects, parts.length - 1), bytes });
     parts.push(part);
   }
   // The first message went to a manager that has since lost leadership.
@@ -46,6 +47,7 @@ export async function receiveStack(
     secrets: parts.flatMap(({ secrets }) => secrets),
     configs: parts.flatMap(({ configs }) => configs),
     services: parts.flatMap(({ services }) => services),
+    ...(parts.some(({ isProtected }) => isProtected === true) && { isProtected: true }),
   };
   return { options, stack };
 }

@@ -37,7 +37,7 @@ const DEPLOYER = words(`createNetwork, removeNetwork, createService, updateServi
   listStackVolumes, removeStackVolume, listVolumes, inspectVolume, removeVolume, listBackupDestinations,
   maintainBackupDestination, GET /volumes, GET /volumes/{ref}, DELETE /volumes/{ref},
   postponeExpiry, getStackVersions, exportRelease, dismissBackupAlerts, listDirectoryVolumes, compareDirectory, replaceVolume,
-  getStackVariables, setStackVariables,
+  getStackVariables, setStackVariables, setStackProtection,
   restoreTrash, startBackup, listBackups, restoreVolume, restoreVolumes, cancelVolumeRestore, watchBackup,
   startRestoreTest, cancelRestoreTest, cancelVolumeOperation, cancelOperation,
   exec, portForward, copyFiles, storeFiles, replicateFiles, sendImage, resolveImage, POST /networks/create, DELETE /networks/{ref}, POST /secrets/create,

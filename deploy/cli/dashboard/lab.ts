@@ -75,6 +75,8 @@ function lazyClient(open: () => Promise<DaemonClient>): DaemonClient {
     builds: async () => (await open()).builds(),
     system: async () => (await open()).system(),
     dial: async () => (await open()).dial(),
+    // A lab is used as root, which is never asked.
+    confirmStacks: () => undefined,
     isRemote: async () => (await open()).isRemote(),
     isLimitedUser: async () => (await open()).isLimitedUser(),
     daemonArguments: async () => (await open()).daemonArguments(),

@@ -13,6 +13,7 @@ import { type CreateOptions, createNetwork } from "./create.ts";
 import { type DoctorFlags, diagnoseNetworks } from "./doctor.ts";
 import { listNetworks } from "./ls.ts";
 import { pruneNetworks } from "./prune.ts";
+import { addConfirmOption } from "../protected-stacks.ts";
 
 export function addNetwork(command: Command, context: Context): void {
   command
@@ -71,8 +72,7 @@ export function addNetwork(command: Command, context: Context): void {
       await inspectObjects(context, { refs, format, get, json: (json) => json });
     });
 
-  command
-    .command("rm")
+  addConfirmOption(command.command("rm"), context)
     .alias("remove")
     .description("Remove one or more networks")
     .argument("<network...>")

@@ -19,6 +19,7 @@ import { FORMAT_HELP, addUnsupportedFlags, collect, filterOption, filtersOf, lab
 import { forEachRef } from "../refs.ts";
 import { readContent } from "./content.ts";
 import { type SetOptions, setContent } from "./set.ts";
+import { addConfirmOption } from "../protected-stacks.ts";
 
 interface CreateOptions {
   readonly label?: readonly string[];
@@ -62,8 +63,7 @@ function addWrites(command: Command, context: Context, noun: FileKindName): void
       setContent(context, { kind, ref, data: await read(path) }, options),
     );
 
-  command
-    .command("rm")
+  addConfirmOption(command.command("rm"), context)
     .alias("remove")
     .description(`Remove one or more ${noun}s`)
     .argument(`<${noun}...>`)

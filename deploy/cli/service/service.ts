@@ -38,6 +38,7 @@ import { addUpdateControl } from "./update-control.ts";
 import { type TaskListOptions, printTasks } from "./tasks.ts";
 import { runUpdate } from "./update.ts";
 import { type RunFlags, runInService } from "./run.ts";
+import { addConfirmOption } from "../protected-stacks.ts";
 
 export function addService(command: Command, context: Context, words?: readonly string[]): void {
   const { signal } = context;
@@ -201,8 +202,7 @@ export function addService(command: Command, context: Context, words?: readonly 
   addUpdateControl(command, context);
   addRebalance(command, context);
 
-  command
-    .command("rm")
+  addConfirmOption(command.command("rm"), context)
     .alias("remove")
     .description("Remove one or more services")
     .option("-y, --yes", "Do not ask before ending the backups or replicas of data in use")

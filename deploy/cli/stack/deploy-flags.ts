@@ -10,6 +10,7 @@ import { collect, showValuesOption } from "../options.ts";
 import type { DeployFlags } from "./deploy.ts";
 import { addComposeFile, addFileOptions, sourceOf } from "./files.ts";
 import { LIFETIME_MS } from "../../../proto/model/service/expiry.ts";
+import { addConfirmOption } from "../protected-stacks.ts";
 
 const RESOLVE_MODES: readonly string[] = ["always", "changed", "never"];
 
@@ -17,7 +18,7 @@ export function addDeploy(noun: Command, context: Context): void {
   const run = (action: "deploy" | "showDifferences") => async (name: string, flags: DeployFlags) =>
     (await import("./deploy.ts"))[action](context, { ...(await sourceOf(context, flags)), name }, flags);
   const deploy = noun.command("deploy").alias("up").description("Deploy a new stack or update an existing stack");
-  addDeployOptions(addStackOptions(deploy)).action(run("deploy"));
+  addDeployOptions(addStackOptions(addConfirmOption(deploy, context))).action(run("deploy"));
 
   addStackOptions(noun.command("diff").description("Show the differences between Compose files and the deployed stack"))
     .option("--exit-code", "Exit with status 2 if there are differences")

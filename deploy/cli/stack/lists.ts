@@ -19,6 +19,7 @@ const COLUMNS: Columns = [
   ["NAME", "Name"],
   ["SERVICES", "Services"],
 ];
+const PROTECTED_COLUMNS: Columns = [...COLUMNS, ["PROTECTED", "Protected"]];
 const EXPIRY_COLUMNS: Columns = [...COLUMNS, ["LIFETIME", "Lifetime"], ["EXPIRES", "Expires"]];
 
 export async function listStacks(
@@ -31,9 +32,16 @@ export async function listStacks(
     options.expiring === true
       ? (await listExpiries(context)).map(expiryRow)
       : [...stacks.keys()].map((Name) => ({ Name }));
-  const rows = listed.map((row) => ({ ...row, Services: String(stacks.get(row.Name)?.length ?? 0) }));
+  // Without a protected stack, the list is the same as Docker's.
+  const hasProtected = services.some(({ isProtected }) => isProtected === true);
+  const rows = listed.map((row) => {
+    const own = stacks.get(row.Name) ?? [];
+    const Protected = own[0]?.isProtected === true ? "yes" : "no";
+    return { ...row, Services: String(own.length), ...(hasProtected && { Protected }) };
+  });
+  const columns = hasProtected ? PROTECTED_COLUMNS : COLUMNS;
   rows.sort((a, b) => a.Name.localeCompare(b.Name, "en", { numeric: true }));
-  printList(context, { rows, columns: options.expiring === true ? EXPIRY_COLUMNS : COLUMNS, id: "Name" }, options);
+  printList(context, { rows, columns: options.expiring === true ? EXPIRY_COLUMNS : columns, id: "Name" }, options);
 }
 
 function expiryRow(expiry: StackExpiry): Readonly<Record<"Expires" | "Lifetime" | "Name", string>> {

@@ -17,10 +17,12 @@ import { addReleaseOptions, releaseNumberOf } from "./deploy-flags.ts";
 import type { DeployFlags } from "./deploy.ts";
 import { type StackFlag, addStackFlag, selectStack } from "./here.ts";
 import { showDeployment } from "./progress.ts";
+import { addConfirmOption } from "../protected-stacks.ts";
 
 type Flags = DeployFlags & StackFlag & Pick<StackRollbackRequest, "keep" | "to" | "withSecrets" | "withVariables">;
 
 export function addRollback(command: Command, context: Context): void {
+  addConfirmOption(command, context);
   addReleaseOptions(addStackFlag(command))
     .option("--ignore <list>", 'Use "unavailable" to roll back beside services that are down', collect)
     .option("--keep <list>", "Keep the current files of a writable bind", collect)

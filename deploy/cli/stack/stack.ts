@@ -9,6 +9,7 @@ import type { TaskListOptions } from "../service/tasks.ts";
 import { addDeploy, releaseNumberOf } from "./deploy-flags.ts";
 import type { DeployedFlags } from "./deployed.ts";
 import { type FileOptions, addComposeFile, addFileOptions, sourceOf } from "./files.ts";
+import { addConfirmOption } from "../protected-stacks.ts";
 
 export function addStack(command: Command, context: Context): void {
   addDeploy(command, context);
@@ -48,8 +49,7 @@ export function addStack(command: Command, context: Context): void {
       (await import("./lists.ts")).listStackServices(context, stack, options),
     );
 
-  command
-    .command("rm")
+  addConfirmOption(command.command("rm"), context)
     .aliases(["remove", "down"])
     .description("Remove one or more stacks")
     .option("-d, --detach", "Do not wait for stack removal")
@@ -68,6 +68,21 @@ export function addStack(command: Command, context: Context): void {
     .action(async (stacks: readonly string[], options: { detach?: boolean; yes?: boolean }) =>
       (await import("./progress.ts")).remove(context, stacks, { ...options, expire: true }),
     );
+
+  const protect = (isProtected: boolean) => async (name: string) => {
+    const { setStackProtection } = await import("../../client/operations/stack/protect.ts");
+    await setStackProtection(context, { name, isProtected });
+    print(context, name);
+  };
+  command
+    .command("protect")
+    .description("Require a stack's name, or an admin, to remove it or overwrite its data")
+    .argument("<stack>")
+    .action(protect(true));
+  addConfirmOption(command.command("unprotect"), context)
+    .description("End the protection of a stack")
+    .argument("<stack>")
+    .action(protect(false));
 
   command
     .command("wait")

@@ -11,6 +11,7 @@ import { addUnsupportedFlags, collect } from "../options.ts";
 import { addConsentAndImageOptions, addDeployOptions } from "./deploy-flags.ts";
 import type { DeployFlags } from "./deploy.ts";
 import { addFileOptions, sourceOf } from "./files.ts";
+import { addConfirmOption } from "../protected-stacks.ts";
 
 interface ProjectFlags extends DeployFlags {
   readonly file?: readonly string[];
@@ -20,6 +21,7 @@ interface ProjectFlags extends DeployFlags {
 }
 
 export function addUp(command: Command, context: Context): void {
+  addConfirmOption(command, context);
   addUnsupportedFlags(command, {
     "--force-recreate": 'use "service update --force"',
     "--scale <list>": 'set scale in an override file, or use "service scale"',
@@ -56,6 +58,7 @@ export function addUp(command: Command, context: Context): void {
 }
 
 export function addDown(command: Command, context: Context): void {
+  addConfirmOption(command, context);
   addFileOptions(addProjectOptions(command), [])
     .option("-d, --detach", "Do not wait for stack removal")
     .option("-y, --yes", "Do not ask before ending the backups or replicas of data in use")

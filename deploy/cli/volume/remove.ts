@@ -7,6 +7,7 @@ import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { removeAllCopies } from "../../client/operations/volume/remove.ts";
 import { type Context, print } from "../context.ts";
 import { forEachRef } from "../refs.ts";
+import { addConfirmOption } from "../protected-stacks.ts";
 
 const SCOPE_LEVEL = 5;
 
@@ -17,8 +18,7 @@ interface RemoveOptions {
 }
 
 export function addRemoveCommand(command: Command, context: Context): void {
-  command
-    .command("rm")
+  addConfirmOption(command.command("rm"), context)
     .alias("remove")
     .description("Remove one or more volumes. You cannot remove a volume that is in use by a container.")
     .argument("<volume...>")

@@ -24,6 +24,7 @@ export type Model = Mapping<{
   volumes: Named<Volume>;
   secrets: Named<FileObject>;
   configs: Named<FileObject>;
+  "x-tsswarm": Mapping<{ protected: boolean }>;
 }>;
 
 export type Include = Mapping<{ path: Texts; env_file: Texts; project_directory: string }>;

@@ -42,8 +42,15 @@ import { ownVolumes } from "./volumes.ts";
 import { type RunDeps, runService } from "../../features/one-off/handlers.ts";
 import { operationHandlers } from "../../control/operations.ts";
 import { scopedOperations } from "../scope/operations.ts";
+import { protectingStore } from "./protection.ts";
 
-export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): ClusterControl {
+/** `typedNames` are the protected stacks that the user has confirmed for this call. */
+export function deployerControl(
+  given: ControlDeps,
+  user: NormalizedUser,
+  typedNames: readonly string[] = [],
+): ClusterControl {
+  const unguarded = { ...given, store: protectingStore(given.store, typedNames) };
   const deps = { ...unguarded, store: guardedStore(unguarded.store, user) };
   const control = createControl(deps);
   const view = deps.store.view();
@@ -99,8 +106,12 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
         planService({ ...deps, admitPlan }, { ...request, id: before?.id ?? "", spec }, context),
       );
     },
-    removeService: async (request, context) =>
-      control.removeService({ ...request, ref: service(request.ref).id }, context),
+    removeService: async (request, context) => {
+      // A failed `service create` must leave nothing behind, even in a protected stack.
+      const removing =
+        request.undoesCreate === true ? createControl({ ...given, store: guardedStore(given.store, user) }) : control;
+      return removing.removeService({ ...request, ref: service(request.ref).id }, context);
+    },
     runService: async (request, context) => {
       const { id, spec } = service(request.ref);
       const before = { ...spec, dockerForm: undefined };
@@ -160,6 +171,7 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     },
     setStackVariables: async (request, context) => control.setStackVariables(stack(request), context),
     postponeExpiry: async (request, context) => control.postponeExpiry(stack(request), context),
+    setStackProtection: async (request, context) => control.setStackProtection(stack(request), context),
 
     logs: (request, context) => logs({ ...lookups, logAccess: logAccess(view, user) }, request, context),
     capsules: (request, context) => ownCapsules({ deps: lookups, view, user }, request, context),

@@ -71,6 +71,7 @@ function checkEvent(review: Review, event: StoreEvent): void {
     case "expiration":
     case "stackEnvironment":
     case "stackProject":
+    case "stackProtection":
     case "stackVersion":
       requireStack(user, event.object.stack);
       break;

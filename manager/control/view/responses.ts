@@ -112,7 +112,7 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
   listServices: (reader) =>
     maskOf<Control.ListServicesResponse>()([], {
       services: each(
-        maskOf<Control.ServiceWithCounts>()(["runningTasks", "desiredTasks", "completedTasks"], {
+        maskOf<Control.ServiceWithCounts>()(["runningTasks", "desiredTasks", "completedTasks", "isProtected"], {
           service: visible("service", reader),
         }),
       ),

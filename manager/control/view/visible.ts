@@ -56,6 +56,7 @@ const VISIBLE: { readonly [K in Kind]: Visible<K> | typeof ADMINS_ONLY } = {
   trashItem: ADMINS_ONLY,
   stackEnvironment: ADMINS_ONLY,
   stackProject: ADMINS_ONLY,
+  stackProtection: ADMINS_ONLY,
   stackVersion: ADMINS_ONLY,
   attachment: ADMINS_ONLY,
   registryCredential: ADMINS_ONLY,

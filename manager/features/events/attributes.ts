@@ -179,6 +179,7 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
   }),
   stackEnvironment: () => ({ type: "stack", about: {} }),
   stackProject: () => ({ type: "stack", about: {} }),
+  stackProtection: ({ stack }) => ({ type: "protection", about: { name: stack, stack } }),
   stackVersion: () => ({ type: "stack", about: {} }),
   trashItem: ({ content, isPurging, name, stack }) => ({
     type: "trash",

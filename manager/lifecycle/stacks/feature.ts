@@ -27,6 +27,7 @@ import { deployFailed } from "../../../proto/model/monitoring/conditions.ts";
 import { deploymentOf } from "./deployments.ts";
 import type { Operations } from "../../operations/blockers.ts";
 import { deploys } from "./rollout/operations.ts";
+import { setStackProtection } from "./protection.ts";
 
 export function passes(deps: PassBasics & RollbackDeps & NodeReports): StagedPasses {
   const { newId } = deps;
@@ -56,6 +57,7 @@ export function handlers(deps: StackDeps): FeatureHandlers {
     setStackVariables: (request, context) =>
       store.update((tx) => setStackVariables(tx, request, { ...deps, user: limitedUser(context) })).then(() => ({})),
     postponeExpiry: ({ stack }) => store.update((tx) => postponeExpiry(tx, stack)).then(() => ({})),
+    setStackProtection: (request) => store.update((tx) => setStackProtection(tx, request)).then(() => ({})),
     listStackVolumes: paged(deps.clock, (request) => listStackVolumes(store.view(), request)),
   };
 }

@@ -41,6 +41,7 @@ import type { NormalizedUser, NormalizedUserCa } from "../../../proto/model/user
 import type { NormalizedTrashItem } from "../../../proto/model/trash.ts";
 import type { SlotName } from "./slot-name.ts";
 import type { NormalizedExpiry } from "../../../proto/model/service/expiry.ts";
+import type { StackProtection } from "../../../proto/gen/stack-protection.ts";
 
 export interface Types {
   readonly cluster: { readonly object: NormalizedCluster; readonly lookups: unknown };
@@ -144,6 +145,10 @@ export interface Types {
     readonly lookups: { readonly byStack: string };
   };
   readonly stackProject: { readonly object: NormalizedStackProject; readonly lookups: { readonly byStack: string } };
+  readonly stackProtection: {
+    readonly object: StackProtection & { readonly meta: Meta };
+    readonly lookups: { readonly byStack: string };
+  };
   readonly expiration: { readonly object: NormalizedExpiry; readonly lookups: { readonly byStack: string } };
   readonly trashItem: {
     readonly object: NormalizedTrashItem;

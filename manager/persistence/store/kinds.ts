@@ -40,6 +40,7 @@ import {
   normalizeTask,
 } from "../../../proto/model/objects.ts";
 import { StackProject } from "../../../proto/gen/stack-projects.ts";
+import { StackProtection } from "../../../proto/gen/stack-protection.ts";
 import { StackEnvironment } from "../../../proto/gen/stack-variables.ts";
 import { StackVersion } from "../../../proto/gen/stack-versions.ts";
 import { Deployment, DeploymentStep, StackExpiry } from "../../../proto/gen/stacks.ts";
@@ -278,6 +279,12 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
   },
   stackProject: {
     message: StackProject,
+    normalize: withMeta,
+    lookups: { byStack: by(({ stack }) => stack) },
+    secrets: {},
+  },
+  stackProtection: {
+    message: StackProtection,
     normalize: withMeta,
     lookups: { byStack: by(({ stack }) => stack) },
     secrets: {},

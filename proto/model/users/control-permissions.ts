@@ -113,6 +113,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   getStackVariables: ["deploy", "env ls", "stacks"],
   setStackVariables: ["deploy", "env set", "stacks"],
   postponeExpiry: ["deploy", "stack deploy", "stacks"],
+  setStackProtection: ["deploy", "stack protect", "stacks"],
   watchDeployment: "view",
   listTasks: "view",
   getTask: "view",

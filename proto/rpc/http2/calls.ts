@@ -9,7 +9,7 @@ import { GrpcError } from "../../buildkit/error.ts";
 import { type Codec, singleMessage } from "../../buildkit/messages.ts";
 import type { Metadata } from "../../buildkit/metadata.ts";
 import { LEVEL } from "../../model/levels.ts";
-import { LEVEL_HEADER, USER_HEADER, sanitizeUserName } from "../caller.ts";
+import { LEVEL_HEADER, TYPED_NAMES_HEADER, USER_HEADER, sanitizeUserName } from "../caller.ts";
 import { MESSAGE_BYTES_MAX, UNARY_TIMEOUT_MS } from "../limits.ts";
 import type { CallOptions, Client, Method, Service } from "../methods.ts";
 import { END_OF_INPUT, requestEncoder } from "../request-stream.ts";
@@ -77,7 +77,7 @@ async function* exchange({ client, peer }: Session, call: Call): AsyncGenerator 
     const codec = codecOf(call, peer);
     using stream = client.open(
       { path: method.path, request: codec, response: codec },
-      { signal: over.signal, metadata: metadataOf(options.user, timeoutMs) },
+      { signal: over.signal, metadata: metadataOf(options, timeoutMs) },
     );
     send(stream).catch((error: unknown) => over.abort(error));
     for await (const response of stream) {
@@ -99,10 +99,11 @@ function isUnary(method: Method): boolean {
   return !method.requestStream && !method.responseStream;
 }
 
-function metadataOf(user: string | undefined, timeoutMs: number | undefined): Metadata {
+function metadataOf({ typedNames = [], user }: CallOptions, timeoutMs: number | undefined): Metadata {
   const fitsHeader = timeoutMs !== undefined && timeoutMs > 0 && timeoutMs <= TIMEOUT_MS_MAX;
   return {
     [LEVEL_HEADER]: [String(LEVEL)],
+    ...(typedNames.length > 0 && { [TYPED_NAMES_HEADER]: [typedNames.join(" ")] }),
     // A suspended client cannot cancel the call, so the daemon needs the deadline too.
     ...(fitsHeader && { "grpc-timeout": [`${timeoutMs}m`] }),
     ...(user !== undefined && { [USER_HEADER]: [Buffer.from(sanitizeUserName(user)).toString("base64")] }),

@@ -224,6 +224,18 @@ export function xTsswarmSchema(): object {
     properties: {
       services: { type: "object", additionalProperties: service },
       volumes: { type: ["object", "null"], additionalProperties: VOLUME },
+      [EXTENSION]: {
+        description: "Stack settings that Compose does not have.",
+        type: ["object", "null"],
+        properties: {
+          protected: {
+            description: "Removing the stack or overwriting its data then needs its name typed, or an admin.",
+            anyOf: [{ type: "boolean" }, VARIABLE],
+          },
+        },
+        patternProperties: { "^x-": true },
+        additionalProperties: false,
+      },
     },
     definitions: {
       [EXTENSION]: {

@@ -10,6 +10,7 @@ import { type BackupListOptions, listBackups } from "./list.ts";
 import { type TestOptions, addTestOptions, isTest, testRestore } from "./restore-test.ts";
 import { restore } from "./restore.ts";
 import { listSummaries } from "./summary.ts";
+import { addConfirmOption } from "../../protected-stacks.ts";
 
 const FOR_ONE_VOLUME = ["as", "backup", "cancel", "node"];
 
@@ -63,8 +64,7 @@ export function addBackupCommands(command: Command, context: Context): void {
       ((options.summary ?? options.tests) === true ? listSummaries : listBackups)(context, name, options),
     );
 
-  const restoring = command
-    .command("restore")
+  const restoring = addConfirmOption(command.command("restore"), context)
     .description("Restore a volume from a backup, or test the backup")
     .argument("[volume]")
     .addOption(new Option("--all", "Restore every volume that has a backup").conflicts(FOR_ONE_VOLUME))

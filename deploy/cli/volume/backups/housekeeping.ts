@@ -13,6 +13,7 @@ import { runHousekeeping } from "../../../client/operations/volume/backup.ts";
 import { type Context, inform, print } from "../../context.ts";
 import { parseIntegerFlag } from "../../options.ts";
 import { jobPrinter } from "./progress.ts";
+import { addConfirmOption } from "../../protected-stacks.ts";
 
 const NAMES_HELP = "Destinations (default: all)";
 
@@ -50,8 +51,7 @@ export function addHousekeepingCommands(command: Command, context: Context): voi
       }),
     );
 
-  command
-    .command("rm-backup")
+  addConfirmOption(command.command("rm-backup"), context)
     .description("Delete one or more backups from a destination")
     .argument("<name>")
     .argument("<backup...>", "IDs of the backups")

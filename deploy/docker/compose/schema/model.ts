@@ -3,11 +3,11 @@
 import { isObject } from "../../../../proto/base/json.ts";
 import { type Named, errorAt } from "../location.ts";
 import type { Dependency, Model, Service } from "../types.ts";
-import { type Field, composeOnly, extension, fields, list, named, objects, upOnly } from "./field.ts";
+import { type Field, composeOnly, extension, fields, list, named, objects, orNull, upOnly } from "./field.ts";
 import { config, network, secret, volume } from "./resources.ts";
 import { shortFor } from "./service-forms.ts";
 import { service } from "./service.ts";
-import { anything, text, textOrTexts } from "./values.ts";
+import { anything, flag, text, textOrTexts } from "./values.ts";
 import { checkVersionKeys, version } from "./version.ts";
 
 const include = shortFor("path", fields({ path: textOrTexts, env_file: textOrTexts, project_directory: text }));
@@ -23,6 +23,7 @@ const top = fields(
     secrets: objects(secret),
     configs: objects(config),
     models: composeOnly(anything),
+    "x-tsswarm": orNull(fields({ protected: flag })),
   },
   extension(anything),
 );

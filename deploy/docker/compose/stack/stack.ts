@@ -95,7 +95,8 @@ export function stackOf(
   );
   const scheduled = attempt(reading, () => withBackups(services, scope)) ?? services;
   const placed = reading.isUp ? withOneHost(scheduled, scope, ignore) : scheduled;
-  const spec = createMessage(StackSpec, { name, services: placed, networks, ...files });
+  const protection = project.model["x-tsswarm"]?.protected === true && { isProtected: true };
+  const spec = createMessage(StackSpec, { name, services: placed, networks, ...files, ...protection });
   if (reading.obstacles === undefined) obstacles.check();
   const volumesFrom = Object.entries(model.services ?? {}).flatMap(([to, { volumesOf = [] }]) =>
     volumesOf.map(({ key, readOnly }) => ({ from: fullName(scope, key), to: fullName(scope, to), readOnly })),

@@ -20,6 +20,7 @@ import {
   isRestoredAside,
   renewed,
 } from "../../services/ownership/stack-expiry.ts";
+import { isProtected } from "../../../mechanisms/calls/protected-stacks.ts";
 
 /** Older builds are left to `image prune`. */
 const IMAGES_MAX = 100;
@@ -43,6 +44,10 @@ export function plannedExpiry(view: ReadTx, deploy: Deploy, now: UnixMs): Normal
   if (forceExpiry && (expiresMs ?? 0) === 0) throw invalid("--force-expiry needs --expires with a duration");
   if (expiresMs === 0 || (expiresMs === undefined && (before === undefined || !hasServices(view, stack))))
     return undefined;
+  if (isProtected(view, stack))
+    throw preconditionError(
+      `stack ${stack} is protected, so it cannot expire: choose another name, or first run "tsswarm stack unprotect ${stack}"`,
+    );
   if (expiresMs !== undefined) checkNumber({ path: "expires_ms", value: expiresMs }, LIFETIME_MS);
   const expiry = {
     ...(before ?? firstExpiry(view, deploy, now)),

@@ -66,6 +66,7 @@ import { type Operations, checkStart } from "../../../operations/blockers.ts";
 import { subject } from "../../../operations/source.ts";
 import { slowStartsOf } from "../rollout/slow-starts.ts";
 import { renewalLosses } from "../plan/renewals.ts";
+import { protectByDeploy } from "../protection.ts";
 
 export interface StackDeps extends ServiceDeps, NodeQueryDeps {
   readonly operations: Operations;
@@ -172,6 +173,7 @@ export async function* deployStack(
         putVariables(tx, { ...info, variables, revision: info.id, deploymentId: info.id, user: limitedUser(context) });
       checkOthers(tx);
       putExpiry(tx, stack.name, plannedExpiry(tx, deploy, tx.atMs));
+      if (sent.isProtected === true) protectByDeploy(tx, info);
     };
     await submitDeployment(
       deps.store,

@@ -18,6 +18,7 @@ import { settleProject } from "../project/record.ts";
 import { settleVariables } from "../variables/record.ts";
 import { postponeDeadline } from "./slow-starts.ts";
 import { removeSettled, settleFiles } from "./settle-files.ts";
+import { settleProtection } from "../protection.ts";
 
 /** Poll interval without task or service events, to notice timeouts and down nodes. */
 const POLL_MS = 250;
@@ -50,7 +51,8 @@ export class DeployPass implements Pass {
     }
     // That includes its volumes.
     if (kind === "volume" && object.stack && (action === "remove" || object.missing)) this.#dirty.add(object.stack);
-    if (kind === "deployment" || kind === "stackProject") this.#dirty.add(object.stack);
+    if (kind === "trashItem" && action !== "update" && object.stack !== "") this.#dirty.add(object.stack);
+    if (kind === "deployment" || kind === "stackProject" || kind === "stackProtection") this.#dirty.add(object.stack);
     else if (kind === "volumeJob" && object.work?.$case === "settle") this.#dirty.add(object.work.value.stack);
     else if (kind === "task" || kind === "service") {
       const labels = kind === "task" ? object.serviceLabels : object.spec.labels;
@@ -79,9 +81,10 @@ export class DeployPass implements Pass {
     removeSettled({ ...run, tx }, stack);
     const { looks } = tx;
     const deployments = tx.deployments.byStack(stack);
-    const at = earlier(
-      deployments.map((each) => advance(beginTurn(tx, each, { ...run, newId: this.#newId }), this.#reach)),
-    );
+    const at = earlier([
+      settleProtection({ ...run, tx }, stack),
+      ...deployments.map((each) => advance(beginTurn(tx, each, { ...run, newId: this.#newId }), this.#reach)),
+    ]);
     if (at === null) return 1;
     const restMs = Math.floor((tx.looks - looks) / TASKS_PER_REST_MS);
     const soonest = deployments.every(hasEnded) ? at : run.now + restMs;

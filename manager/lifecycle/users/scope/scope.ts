@@ -38,6 +38,7 @@ const RULES: { readonly [K in Kind]: ((object: Objects[K], scope: Scope) => bool
   deploymentStep: ({ deploymentId }, scope) => scope.hasStack(scope.view.deployments.get(deploymentId)?.stack),
   stackEnvironment: ({ stack }, scope) => scope.hasStack(stack),
   stackProject: ({ stack }, scope) => scope.hasStack(stack),
+  stackProtection: ({ stack }, scope) => scope.hasStack(stack),
   stackVersion: ({ stack }, scope) => scope.hasStack(stack),
   trashItem: ({ stack }, scope) => scope.hasStack(stack),
   expiration: ({ stack }, scope) => scope.hasStack(stack),

@@ -170,6 +170,8 @@ const CHANGES: Requests = {
   cancelOperation: () => ({ ref: "deploy-" }),
   getStackImages: stack,
   postponeExpiry: stack,
+  // Protecting it would keep the other requests from removing it.
+  setStackProtection: (t) => ({ stack: t.name, isProtected: false }),
   getStackVersions: stack,
   getStackVariables: (t) => [{ stack: t.name }, ...(t.name === OWN.name ? [] : [{ stack: OWN.name, from: t.name }])],
   // The second deletes them, because the other deploys here do not read them.

@@ -35,7 +35,7 @@ const SHOW_VALUES = lines(`inspect, stack config, service inspect, container ins
 const UNRELATED = lines(`
   lab *, completion *, context *, builder *, image *, config *, sso set, sso rm, search, logout, dashboard, port-forward,
   swarm init, swarm join, swarm join-token, swarm token revoke, swarm unlock, swarm unlock-key, swarm tunnel-key,
-  node add, node promote, node demote, node update, user rotate, user update, user rm,
+  stack protect, stack unprotect, node add, node promote, node demote, node update, user rotate, user update, user rm,
   network create, network prune, network connect, network disconnect, system prune, system dial-stdio, system shutdown,
   container attach, container commit, container cp, container create, container export, container kill, container pause,
   container prune, container rename, container restart, container rm, container run, container start, container stop,

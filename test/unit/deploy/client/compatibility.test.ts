@@ -75,6 +75,7 @@ const REQUESTS: Record<string, Call[]> = {
   "converting a plain volume": mount({ volumeStaysPlain: true }),
   "the mount option shared-storage": mount({ sharedStorage: true }),
   "pinning an image to its first pull": container({ pinsLater: true }),
+  "protecting a stack": [["deployStack", { part: { isProtected: true } }]],
   "the mount option per-node": mount({ volumePerNode: true }),
   "multi-writer or single-copy on a bind mount": mount({ type: 0, volumeShared: true }),
 };

@@ -189,6 +189,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   getStackVariables: { stack: "shop", from: "" },
   setStackVariables: { stack: "shop", change: undefined, removes: true, mayBeDeployed: false, requestId: "r" },
   postponeExpiry: { stack: "shop", requestId: "" },
+  setStackProtection: { stack: "shop", isProtected: true },
   watchDeployment: { stack: "shop", requestId: "" },
   listTasks: { filters: [] },
   getTask: { ref: "task" },

@@ -202,6 +202,7 @@ const AIMED: Readonly<Record<string, (names: Names) => object>> = {
   listReleases: ofStack,
   exportRelease: ofStack,
   postponeExpiry: ofStack,
+  setStackProtection: ofStack,
   capsules: ({ stack }) => ({ service: `${stack}_web` }),
   createFile: NO_SUBJECT,
   updateFile: file,

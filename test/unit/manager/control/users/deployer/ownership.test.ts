@@ -40,6 +40,7 @@ test("every call on another stack's object fails, even one that would change not
     () => ci.removeStack(stack, LOCAL),
     () => ci.cancelDeployment(stack, LOCAL),
     () => ci.postponeExpiry(stack, LOCAL),
+    () => ci.setStackProtection({ stack: "bank", isProtected: true }, LOCAL),
     () => ci.getStackVariables({ ...stack, from: "" }, LOCAL),
     () => ci.setStackVariables({ ...stack, change: undefined, removes: true, mayBeDeployed: true }, LOCAL),
     () => ci.getStackVersions({ ...stack, number: 0 }, LOCAL),

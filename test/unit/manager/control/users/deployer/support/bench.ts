@@ -54,6 +54,8 @@ export class Bench extends StackCluster {
   readonly #random = seededRandom(2);
   /** Replaces dependencies of the deployer's API. */
   deps: Partial<ControlDeps> = {};
+  /** The protected stacks that the deployer confirms. */
+  typedNames: readonly string[] = [];
 
   static async open(): Promise<Bench> {
     const bench = new Bench();
@@ -91,7 +93,7 @@ export class Bench extends StackCluster {
       streams: { connect: () => assert.fail("no stream is wanted here") },
       ...this.deps,
     };
-    return deployerControl(deps, this.user);
+    return deployerControl(deps, this.user, this.typedNames);
   }
 
   changeUser(change: Partial<UserSpec>): void {

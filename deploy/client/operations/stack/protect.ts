@@ -1,0 +1,15 @@
+// Protects a stack, or ends its protection.
+
+import { retry } from "../../follow.ts";
+import type { OperationClient } from "../../operation.ts";
+
+/** Protecting a stack also removes its expiry. Throws NotFound. */
+export async function setStackProtection(
+  client: OperationClient,
+  { isProtected, name }: { readonly name: string; readonly isProtected: boolean },
+): Promise<void> {
+  const control = await client.control();
+  await retry(client, () => control.setStackProtection({ stack: name, isProtected }, { signal: client.signal }), {
+    isFirstCall: true,
+  });
+}
