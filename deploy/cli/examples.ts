@@ -35,6 +35,12 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Wait for one, and fail unless it succeeds", "tsswarm operation wait move-3f9a1c2e"],
   ],
   "operation cancel": [["Roll back a deploy that is in progress", "tsswarm operation cancel deploy-7b01d4e9"]],
+  "trash ls": [["See what can be restored of a stack", "tsswarm trash ls --filter stack=shop"]],
+  "trash restore": [
+    ['Undo "down -v"', "tsswarm trash restore shop"],
+    ["Restore a volume whose name is taken", "tsswarm trash restore shop_data --as shop_old"],
+  ],
+  "trash purge": [["Free a volume's disk space now", "tsswarm trash purge shop_data"]],
   "service ls": [["Find services with a newer image", "tsswarm service ls --outdated"]],
   "volume destination add": [
     [

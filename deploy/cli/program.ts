@@ -94,6 +94,12 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
     load: async () => (await import("./volume/volume.ts")).addVolume,
   },
   {
+    name: "trash",
+    group: MANAGEMENT,
+    description: "Restore removed stacks, volumes and backups",
+    load: async () => (await import("./trash.ts")).addTrash,
+  },
+  {
     name: "image",
     group: MANAGEMENT,
     description: "Manage this node's images",

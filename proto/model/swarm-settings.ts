@@ -2,10 +2,11 @@
 // clients send back what they read, and that must not raise the format level.
 
 import { type ClusterSpec, RaftSettings } from "../gen/specs.ts";
+import { TRASH_PERIOD_DEFAULT_MS } from "./trash.ts";
 
 type Settings = Pick<
   ClusterSpec,
-  "autolock" | "imageCheck" | "labels" | "managers" | "raft" | "rebootTimeZone" | "rebootWindow"
+  "autolock" | "imageCheck" | "labels" | "managers" | "raft" | "rebootTimeZone" | "rebootWindow" | "trashPeriodMs"
 >;
 
 /** The values that managers use, whatever is stored. */
@@ -24,6 +25,7 @@ export function storedSettings(after: Settings, before: Settings = {}): Settings
   const labels = after.labels ?? before.labels;
   const managers = after.managers ?? before.managers;
   const raft = after.raft ?? before.raft;
+  const trashPeriodMs = after.trashPeriodMs ?? before.trashPeriodMs;
   const changed = RAFT_FIELDS.filter((field) => (raft?.[field] ?? RAFT_DEFAULTS[field]) !== RAFT_DEFAULTS[field]);
   return {
     autolock: (after.autolock ?? before.autolock) === true ? true : undefined,
@@ -31,6 +33,7 @@ export function storedSettings(after: Settings, before: Settings = {}): Settings
     labels: Object.keys(labels?.values ?? {}).length > 0 ? labels : undefined,
     rebootWindow: (after.rebootWindow ?? before.rebootWindow) || undefined,
     rebootTimeZone: (after.rebootTimeZone ?? before.rebootTimeZone) || undefined,
+    trashPeriodMs: trashPeriodMs === TRASH_PERIOD_DEFAULT_MS ? undefined : trashPeriodMs,
     managers: managers?.count === 0 ? undefined : managers,
     raft:
       changed.length > 0

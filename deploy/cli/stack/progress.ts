@@ -57,6 +57,7 @@ export async function removeWithVolumes(
   { claim, yes }: Pick<StackRemoval, "claim"> & { readonly yes?: boolean },
 ): Promise<void> {
   const { projectVolumes } = await import("../../client/operations/up/volumes.ts");
+  const { undoAdvice } = await import("../../client/operations/trash/undo-advice.ts");
   const { name: stack } = project;
   // Invalid files fail here, before anything is removed.
   await projectVolumes(context, project);
@@ -68,12 +69,14 @@ export async function removeWithVolumes(
       await control.removeStackVolume({ name, stack }, { signal: context.signal });
       print(context, `Removed volume ${name}`);
     });
+    const advice = deleted.length === 0 ? undefined : await undoAdvice(context, stack);
+    if (advice !== undefined) inform(context, advice);
     for (const name of kept)
       warn(
         context,
         asWarning(
           "volume-stays",
-          `volume ${name} stays, because it is a bound directory, external or not used by the file: "tsswarm volume rm --cluster ${name}" deletes it`,
+          `volume ${name} stays, because it is a bound directory, external or not used by the file: "tsswarm volume rm --cluster ${name}" removes it`,
         ),
       );
   });

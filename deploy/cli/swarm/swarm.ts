@@ -25,7 +25,14 @@ import { addTokenCommands } from "./stored-tokens.ts";
 import { type TokenOptions, tokenOf } from "./token-file.ts";
 import { addPoolFlags, addPoolUpdateFlags, hasPoolFlags, poolFlagsOf, poolsOf } from "./pools.ts";
 import { addRedisFlags } from "./redis.ts";
-import { type SwarmUpdateOptions, addSettings, changeSettings, changedCluster, updateSwarm } from "./update.ts";
+import {
+  type SwarmUpdateOptions,
+  addSettings,
+  changeSettings,
+  changedCluster,
+  parseTrashPeriod,
+  updateSwarm,
+} from "./update.ts";
 import { addWebhookCommands } from "./webhook.ts";
 import { changeWebhooks, readWebhooks } from "./webhook-flags.ts";
 import { addManagerFlags } from "./managers.ts";
@@ -175,6 +182,12 @@ export function addSwarm(command: Command, context: Context): void {
       "Remove workers that have been down for this long (default 0 = never)",
       validatedBy(parseDuration),
     )
+    .option(
+      "--trash-period <duration>",
+      "How long removed data can be restored (default 3d)",
+      validatedBy(parseTrashPeriod),
+    )
+    .option("-y, --yes", "Do not prompt before shortening the trash period")
     .option("--reboot-window <string>", 'When to reboot nodes that need it, such as "Sun 03:00-05:00", or "none"')
     .option("--reboot-time-zone <string>", "IANA time zone of the reboot window (default UTC)")
     .option(
@@ -183,7 +196,7 @@ export function addSwarm(command: Command, context: Context): void {
     )
     .option("--webhook-rm <webhook>", "Remove a webhook by ID or URL", collect)
     .action((options: SwarmUpdateOptions) => {
-      if (Object.keys(options).length > 0) return updateSwarm(context, options);
+      if (Object.keys(options).some((key) => key !== "yes")) return updateSwarm(context, options);
       print(context, helpText(update, terminalWidth(context.stdout)));
       return undefined;
     });

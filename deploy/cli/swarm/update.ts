@@ -1,13 +1,16 @@
 // `tsswarm swarm update`: changes the cluster's settings. The CLI only parses values, and the managers validate them.
 
 import { type Command, Option } from "commander";
-import { parseBytes, parseDuration } from "../../../proto/base/units.ts";
+import { invalid } from "../../../proto/base/errors.ts";
+import { NS_PER_MS, durationNs, parseBytes, parseDuration } from "../../../proto/base/units.ts";
 import type { Cluster } from "../../../proto/gen/objects.ts";
 import { ClusterSpec, type VolumePolicy } from "../../../proto/gen/specs.ts";
 import { changedPools, printPools } from "../../../proto/model/network/pools.ts";
+import { confirmingLosses } from "../../client/operations/confirm-losses.ts";
 import { untilServed } from "../../client/operations/route/wait.ts";
 import { changeCluster } from "../../client/operations/swarm/change.ts";
 import { NO_CA } from "../../docker/json/swarm/unsupported.ts";
+import { confirmUnless } from "../confirm.ts";
 import { type Context, inform, print, warnAll } from "../context.ts";
 import { addSwitch, addUnsupportedFlags, parseIntegerFlag, validatedBy } from "../options.ts";
 import { showProgress } from "../service/progress.ts";
@@ -77,6 +80,8 @@ export interface SwarmUpdateOptions
   readonly taskHistoryBytes?: string;
   readonly taskHistoryAge?: string;
   readonly nodePruneAfter?: string;
+  readonly trashPeriod?: string;
+  readonly yes?: boolean;
   readonly rebootWindow?: string;
   readonly rebootTimeZone?: string;
   readonly onVolumeUnavailable?: string;
@@ -102,6 +107,7 @@ export function changedCluster(spec: ClusterSpec, options: SwarmUpdateOptions): 
     ...(taskHistoryBytes === undefined ? {} : { taskHistoryBytes: parseBytes(taskHistoryBytes) }),
     ...(taskHistoryAge === undefined ? {} : { taskHistoryAgeMs: parseDuration(taskHistoryAge) }),
     ...(nodePruneAfter === undefined ? {} : { nodePruneAfterMs: parseDuration(nodePruneAfter) }),
+    ...(options.trashPeriod === undefined ? {} : { trashPeriodMs: parseTrashPeriod(options.trashPeriod) }),
     rebootWindow: options.rebootWindow === "none" ? "" : (options.rebootWindow ?? spec.rebootWindow),
     rebootTimeZone: options.rebootTimeZone ?? spec.rebootTimeZone,
     ...(networkIsolation === undefined ? {} : { networkIsolation }),
@@ -124,7 +130,9 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
   const acme = await readAcme(context, options);
   const control = await context.control();
   const redis = await redisRequest(context, options);
-  const flags = Object.keys(options).map((key) => `--${key.replaceAll(/[A-Z]/g, "-$&").toLowerCase()}`);
+  const flags = Object.keys(options)
+    .filter((key) => key !== "yes")
+    .map((key) => `--${key.replaceAll(/[A-Z]/g, "-$&").toLowerCase()}`);
   const applied: string[] = [];
   const { dashboardRoute, ...others } = options;
   try {
@@ -167,12 +175,25 @@ export async function changeSettings(context: Context, options: SwarmUpdateOptio
     managers: changedManagers(spec.managers, options),
   });
   const choice = options.encryptDataPath === undefined ? {} : { setsEncryption: true };
-  const { before } = await changeCluster(context, (cluster) => ({ spec: changed(cluster), ...choice }));
+  const { before } = await confirmingLosses({ confirm: confirmUnless(context, options.yes) }, (confirmedLosses) =>
+    changeCluster(context, (cluster) => ({
+      spec: changed(cluster),
+      ...choice,
+      ...(confirmedLosses !== undefined && { confirmedLosses }),
+    })),
+  );
   if (hasPoolFlags(options))
     print(
       context,
       `New networks get ${printPools(changed(before).addressPools)}. Existing networks keep their subnets.`,
     );
+}
+
+export function parseTrashPeriod(text: string): number {
+  const ms = Math.round((durationNs(text, "compose") ?? 0) / NS_PER_MS);
+  if (ms < 1_000)
+    throw invalid(`invalid trash period ${JSON.stringify(text)}: expected at least 1s, such as 12h or 7d`);
+  return ms;
 }
 
 function clusterPolicy(text: string): VolumePolicy {

@@ -58,6 +58,7 @@ export function settingsSections(spec: ClusterSpec): readonly Section[] {
         ["Network Isolation", String(spec.networkIsolation === true)],
         ["Encrypt Data Path", String(spec.encryptDataPath === true)],
         ["Tunnel Port", String(tunnelPortOf(spec))],
+        ...(spec.trashPeriodMs === undefined ? [] : [["Trash Period", printDuration(spec.trashPeriodMs)] as const]),
         ...(spec.imageCheck === true ? [["Image Check", "daily"] as const] : []),
         ...(spec.rebootWindow
           ? [["Reboot Window", `${spec.rebootWindow} ${spec.rebootTimeZone ?? "UTC"}`] as const]
@@ -89,6 +90,7 @@ export function settingsJson(spec: ClusterSpec): Record<string, unknown> {
       EncryptDataPath: spec.encryptDataPath === true,
       ...(spec.rebootWindow && { RebootWindow: spec.rebootWindow, RebootTimeZone: spec.rebootTimeZone ?? "UTC" }),
       TunnelPort: tunnelPortOf(spec),
+      ...(spec.trashPeriodMs !== undefined && { TrashPeriod: spec.trashPeriodMs * NS_PER_MS }),
       ...(spec.imageCheck === true && { ImageCheck: true }),
     },
     Dispatcher: { HeartbeatPeriod: settings.heartbeatPeriodMs * NS_PER_MS },

@@ -4,8 +4,9 @@ import { type Command, Option } from "commander";
 import { isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { RemoveVolumeRequest_Scope as Scope } from "../../../proto/gen/local.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
+import { undoAdvice } from "../../client/operations/trash/undo-advice.ts";
 import { removeAllCopies } from "../../client/operations/volume/remove.ts";
-import { type Context, print } from "../context.ts";
+import { type Context, inform, print } from "../context.ts";
 import { forEachRef } from "../refs.ts";
 import { addConfirmOption } from "../protected-stacks.ts";
 
@@ -51,6 +52,8 @@ async function remove(context: Context, name: string, options: RemoveOptions): P
   if (options.cluster === true) {
     try {
       await removeAllCopies(context, name);
+      const advice = await undoAdvice(context, name);
+      if (advice !== undefined) inform(context, advice);
       return;
     } catch (error) {
       // The cluster does not know anonymous volumes, so this node may still have it.

@@ -41,6 +41,9 @@ export {
   clusterRestoreStatus,
   restoreCluster,
 } from "./system/restore.ts";
+export { listTrash } from "../queries/trash.ts";
+export { type TrashPurgeRequest, purgeTrash } from "./trash/purge.ts";
+export { type TrashRestoreProgress, type TrashRestoreRequest, restoreFromTrash } from "./trash/restore.ts";
 export { type ProjectRequest, findProject } from "./up/find.ts";
 export {
   type StackVariablesPlan,

@@ -124,7 +124,10 @@ export class Simulation {
     // Passes such as that for backups always have a next run, so with them the simulation would never come to rest.
     this.#passes = options
       .leaderPasses(() => newId(random))
-      .filter(({ name }) => !["backups", "restore tests", "expiry", "expired data", ...skipped].includes(name));
+      .filter(
+        ({ name }) =>
+          !["backups", "restore tests", "expiry", "expired data", "trash period", ...skipped].includes(name),
+      );
     this.#runner = new PassRunner({ passes: this.#passes, logger: logger.child("simulation"), strict: true });
   }
 

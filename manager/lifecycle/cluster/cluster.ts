@@ -30,6 +30,9 @@ import { checkVersion } from "../../mechanisms/calls/versions.ts";
 import { validateClusterSpec } from "../../mechanisms/validation/node.ts";
 import { theCluster } from "../../persistence/store/lookups.ts";
 import { type Operations, checkStart } from "../../operations/blockers.ts";
+import { printLifetime } from "../../../proto/model/service/expiry.ts";
+import { trashPeriodOf } from "../../../proto/model/trash.ts";
+import { checkLossesConfirmed } from "../services/confirm-losses.ts";
 
 export interface ClusterDeps extends TunnelDeps {
   readonly store: Store;
@@ -63,6 +66,7 @@ export async function updateCluster(
     checkVersion({ found: cluster.meta.version, requested: request.version });
     const { spec, rotateWorkerToken, rotateManagerToken } = request;
     checkLogDriver({ before: cluster.spec.defaultLog, after: spec?.defaultLog });
+    checkTrashPeriod(cluster.spec, request);
     const isOn = (spec?.autolock ?? cluster.spec.autolock) === true;
     tx.clusters.update({
       ...cluster,
@@ -88,6 +92,15 @@ export async function updateCluster(
       checkStart(deps.operations, tx, { kind: "ca-rotation" });
   });
   return redactFor(context, "cluster", theCluster(store.view()));
+}
+
+/** A shorter period also applies to what is in the trash already. */
+function checkTrashPeriod(before: ClusterSpec, { confirmedLosses, spec }: UpdateClusterRequest): void {
+  const [oldMs, newMs] = [trashPeriodOf(before), spec?.trashPeriodMs ?? Infinity];
+  if (newMs >= oldMs) return;
+  const period = printLifetime(newMs);
+  const loss = `the trash keeps data for ${period} instead of ${printLifetime(oldMs)}, and purges what is older now`;
+  checkLossesConfirmed([loss], { command: `swarm update --trash-period ${period}`, confirmed: confirmedLosses });
 }
 
 /**

@@ -48,6 +48,7 @@ export function validateClusterSpec(spec: ClusterSpec): void {
   );
   checkDuration("task_history_age", spec.taskHistoryAgeMs, { min: 0, max: TEN_YEARS_MS });
   checkDuration("node_prune_after", spec.nodePruneAfterMs, { min: PRUNE_AFTER_MIN_MS, max: TEN_YEARS_MS, never: 0 });
+  checkDuration("trash_period", spec.trashPeriodMs, { min: 1_000, max: TEN_YEARS_MS });
   checkDuration("dispatcher_heartbeat", spec.heartbeatPeriodMs, { min: 100, max: 3_600_000 });
   checkDuration("cert_expiry", spec.nodeCertExpiryMs, { min: DEFAULTS.nodeCertExpiryMinMs, max: TEN_YEARS_MS });
   const { EMPTY, WAIT } = VolumePolicy;

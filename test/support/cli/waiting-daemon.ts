@@ -15,6 +15,7 @@ import { StackImage } from "../../../proto/gen/promotion.ts";
 import { RecoveryStatus } from "../../../proto/gen/recovery.ts";
 import { ListRoutesResponse } from "../../../proto/gen/routes.ts";
 import { DeploymentProgress, StackService } from "../../../proto/gen/stacks.ts";
+import { TrashRow } from "../../../proto/gen/trash-control.ts";
 import { NodeTunnel } from "../../../proto/gen/tunnel-control.ts";
 import { VolumeMove, VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
 import { normalizeService } from "../../../proto/model/objects.ts";
@@ -162,6 +163,8 @@ function responses(
     getFailover: () => ({ waitingFor: isDone ? "" : "the task" }),
     startBackup: () => ({ started: true, state: job.state }),
     restoreVolumes: () => ({ volumes: [{ restore: job.restore, skipped: "", error: "", warnings: [] }] }),
+    restoreTrash: () => ({ restores: [job.restore] }),
+    listTrash: () => ({ rows: isDone ? [] : [TrashRow.create({ id: "item", itemIds: ["item"] })] }),
     maintainBackupDestination: () => ({ isDone }),
     watchBackup: () => job,
     startReboot: () => ({ ...MaintenanceResponse.create({ maintenance: { reboot: {} } }), effects: [] }),

@@ -13,6 +13,7 @@ import { listSummaries } from "./summary.ts";
 import { addConfirmOption } from "../../protected-stacks.ts";
 
 const FOR_ONE_VOLUME = ["as", "backup", "cancel", "node"];
+const NOT_WITH_TRASH = ["all", "at", "backup", "cancel", "from", "node", "schedule", "stack", "test"];
 
 export function addBackupCommands(command: Command, context: Context): void {
   addBackupFlags(command.command("backup"))
@@ -70,6 +71,7 @@ export function addBackupCommands(command: Command, context: Context): void {
     .addOption(new Option("--all", "Restore every volume that has a backup").conflicts(FOR_ONE_VOLUME))
     .addOption(new Option("--stack <string>", "Restore the volumes of this stack").conflicts(FOR_ONE_VOLUME))
     .option("--backup <string>", "ID of the backup (default: the newest)")
+    .addOption(new Option("--trash <string>", 'ID from "trash ls" to restore instead').conflicts(NOT_WITH_TRASH))
     .option("--from <string>", "Backup destination (default: any)")
     .option("--as <string>", "Restore to a volume with this name")
     .option("--node <string>", "Node to restore on (default: the home, or one where its services can run)")

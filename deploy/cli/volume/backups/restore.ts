@@ -21,6 +21,8 @@ export interface RestoreOptions extends Omit<RestoreRequest, "choose" | "volume"
   readonly all?: boolean;
   readonly stack?: string;
   readonly cancel?: boolean;
+  /** The ID of an item in the trash. */
+  readonly trash?: string;
 }
 
 export async function restore(context: Context, volume: string | undefined, options: RestoreOptions): Promise<void> {
@@ -29,6 +31,10 @@ export async function restore(context: Context, volume: string | undefined, opti
   const show = restorePrinter(context);
   if (volume === undefined) return restoreVolumes(context, options, show);
   if (options.cancel === true) return cancel(context, options.as ?? volume);
+  if (options.trash !== undefined) {
+    const { restoreTrashed } = await import("../../trash.ts");
+    return restoreTrashed(context, { ...options, ref: options.trash, as: options.as ?? volume, onlyVolume: true });
+  }
   const canPrompt = context.stdin.isTTY === true && context.stdout.isTTY === true;
   await restoreVolume(context, { ...options, volume, choose: canPrompt ? prompt(context) : undefined }, show);
 }
@@ -51,7 +57,7 @@ function prompt(context: Context): RestoreRequest["choose"] {
   };
 }
 
-function restorePrinter(context: Context): OnProgress<RestoreProgress> {
+export function restorePrinter(context: Context): OnProgress<RestoreProgress> {
   const showJob = jobPrinter(context);
   return (event) => {
     if (event.kind === "accepted") announce(context, event);

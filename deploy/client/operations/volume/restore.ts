@@ -104,9 +104,9 @@ function announce(response: RestoreVolumeResponse, onProgress: OnProgress<Restor
   reportLabeled(onProgress, response.warnings);
 }
 
-async function untilRestored(
+export async function untilRestored(
   client: OperationClient,
-  { restore = VolumeRestore.create() }: RestoreVolumeResponse,
+  { restore = VolumeRestore.create() }: Pick<RestoreVolumeResponse, "restore">,
   onProgress: OnProgress<RestoreProgress>,
 ): Promise<VolumeRestore> {
   const ended = await followRestore(client, restore.id, onProgress);

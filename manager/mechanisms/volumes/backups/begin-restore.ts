@@ -11,7 +11,7 @@ import { nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedTask } from "../../../../proto/model/objects.ts";
 import { STACK_LABEL, withMeta } from "../../../../proto/model/service/stack.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
-import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
+import { isFromTrash, restoreSourceFlag } from "../../../../proto/model/volume/restore-source.ts";
 import { sizedOptionsOf } from "../../../../proto/model/volume/sized.ts";
 import type { NewId } from "../../passes/pass.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
@@ -128,13 +128,14 @@ export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunResto
 function whyInTheWay(
   tx: WriteTx,
   task: NormalizedTask,
-  { backup, node, stop, volume }: NewRestore,
+  { backup, node, source, stop, volume }: NewRestore,
 ): string | undefined {
   const inUse = `task ${taskName(task)} uses volume ${volume}`;
   const obstacle = whyNotStoppable(tx, task);
   if (obstacle !== undefined) return `${inUse}: ${obstacle}`;
   if (stop === true) return undefined;
   const names = backup.volume === volume ? volume : `${backup.volume} --as ${volume}`;
-  const choices = `--backup ${shortBackupId(backup.id)}${node === undefined ? "" : ` --node ${node.id}`}`;
+  const onNode = node === undefined || isFromTrash({ source }) ? "" : ` --node ${node.id}`;
+  const choices = `${restoreSourceFlag({ snapshotId: backup.id, source })}${onNode}`;
   return `${inUse}: to stop it, replace its data and start it again, run "tsswarm volume restore ${names} ${choices} --overwrite --stop", or restore to another volume with --as`;
 }

@@ -4,7 +4,7 @@ import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import type { NormalizedNode, NormalizedTask, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
-import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
+import { restoreSourceFlag } from "../../../../proto/model/volume/restore-source.ts";
 import type { NormalizedVolumeJob, NormalizedVolumeRestore } from "../../../../proto/model/volume/objects.ts";
 import { isOnHost } from "../../../../proto/model/volume/host-path.ts";
 import { restoresFor } from "../../../persistence/store/lookups.ts";
@@ -63,8 +63,9 @@ export function awaitedVolumeRestore(tx: ReadTx, task: NormalizedTask): string |
   if (active !== undefined) return `it is waiting for the restore of volume ${active.volume} on ${active.hostname}`;
   const [failed] = restores.filter((each) => isLeftBehind(tx, each)).sort((a, b) => b.phaseAtMs - a.phaseAtMs);
   if (failed === undefined) return undefined;
-  const { destinationName, snapshotId, volume } = failed;
-  return `only some of its volumes were restored: run "tsswarm volume restore ${volume} --from ${destinationName} --backup ${shortBackupId(snapshotId)} --overwrite --stop"`;
+  const { destinationName, volume } = failed;
+  const from = destinationName === "" ? "" : `--from ${destinationName} `;
+  return `only some of its volumes were restored: run "tsswarm volume restore ${volume} ${from}${restoreSourceFlag(failed)} --overwrite --stop"`;
 }
 
 /** Ends the restore, as failed if there is an error. The node then deletes a staged copy that was not installed. */

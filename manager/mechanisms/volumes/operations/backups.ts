@@ -4,6 +4,7 @@ import { VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
 import type { RestoreTestRun } from "../../../../proto/gen/restore-tests.ts";
 import { nodeName, nodeNameOf } from "../../../../proto/model/node.ts";
 import { backupSubject } from "../../../../proto/model/volume/backup-health.ts";
+import { restoreSourceText } from "../../../../proto/model/volume/restore-source.ts";
 import { hasFailed } from "../../../../proto/model/volume/jobs.ts";
 import type {
   NormalizedBackupState,
@@ -82,8 +83,8 @@ export const restores: OperationSource = {
       .map((restore) => ({ ...describedRestore(restore), outcome: outcomeOf(restore) })),
 };
 
-function describedRestore({ author, hostname, id, meta, volume }: NormalizedVolumeRestore): Described {
-  const summary = `volume ${volume} is being restored from a backup`;
+function describedRestore({ author, hostname, id, meta, source, volume }: NormalizedVolumeRestore): Described {
+  const summary = `volume ${volume} is being restored from ${restoreSourceText({ source })}`;
   return { key: id, subjects: volumeOn({ volume, hostname }), summary, author, startedAtMs: meta.createdAtMs };
 }
 

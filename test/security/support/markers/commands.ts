@@ -13,7 +13,7 @@ export const READS: readonly string[] = lines(`
   logs -p bank, releases bank, releases --format json bank, env ls vault, env ls --format json vault,
   service rebalance --dry-run, why bank_web, why bank_crash, top --no-stream, diff --since 1h,
   diff --since 1h --format json, system events --since 1 --until now, system events --since 1 --until now --format json,
-  system df -v, audit, audit --format json, info, version, alert ls, operation ls, capsule ls, route ls, route inspect bank.test,
+  system df -v, audit, audit --format json, info, version, alert ls, operation ls, trash ls, capsule ls, route ls, route inspect bank.test,
   route ca, secret ls, secret inspect bank_key bank_users, config ls, config inspect page, network ls,
   network inspect -v bank_default, network doctor, node ls, node inspect m1 w1, node ps w1, node stats --no-stream,
   node drain --plan w1, user ls, user inspect other, swarm token ls, swarm webhook ls, swarm ca, volume ls,
@@ -25,6 +25,7 @@ export const READS: readonly string[] = lines(`
 export const MAY_FAIL: readonly string[] = lines(`
   status --all, status --all --format json,
   doctor, doctor --cluster, whatif --each, node reboot --plan w1, service pause bank_web, service resume bank_web,
+  trash restore bank, trash purge bank,
   service promote bank_web, stack cancel bank, stack expire bank, route retry bank.test, sso inspect, swarm webhook test,
   system restore --rebuild, system upgrade --status, operation cancel deploy-, secret rm bank_key, network rm bank_default`);
 

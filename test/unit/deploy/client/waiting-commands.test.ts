@@ -53,6 +53,8 @@ const ROWS: readonly Row[] = [
   ["volume restore data --overwrite --stop", "fails", "volume/restarted"],
   ["volume restore --all", "fails"],
   ["volume restore --test data", "fails"],
+  ["trash restore data", "fails"],
+  ["trash purge --yes data", "fails", "trash/purge"],
   ["swarm init --encrypt-data-path", "detaches"],
   ["swarm ca --rotate", "fails", "swarm/ca"],
   ["swarm tunnel-key --rotate", "detaches", "swarm/tunnel"],

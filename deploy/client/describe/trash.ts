@@ -1,0 +1,8 @@
+// Describes the rows of the trash.
+
+import type { TrashRow } from "../../../proto/gen/trash-control.ts";
+
+export function trashSubject({ kind, name }: Pick<TrashRow, "kind" | "name">): string {
+  if (kind === "backups") return `the backups of ${name === "" ? "the cluster's state" : `volume ${name}`}`;
+  return kind === "replaced" ? `the replaced data of volume ${name}` : `${kind} ${name}`;
+}

@@ -1,0 +1,47 @@
+// Restores a stack, a volume or backups from the trash, and waits until they are back.
+
+import { invalid } from "../../../../proto/base/errors.ts";
+import type { TrashRow } from "../../../../proto/gen/trash-control.ts";
+import { LONG_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
+import { type OnProgress, type OperationClient, reportLabeled } from "../../operation.ts";
+import { type StackEvent, waitForStack } from "../stack/wait.ts";
+import { untilRestarted } from "../volume/restarted.ts";
+import { type RestoreProgress, type RestoreSettings, untilRestored } from "../volume/restore.ts";
+
+export interface TrashRestoreRequest extends Omit<RestoreSettings, "from"> {
+  /** A name or an ID. */
+  readonly ref: string;
+  /** Restores under this name. */
+  readonly as?: string | undefined;
+  /** Rejects anything but a volume. */
+  readonly onlyVolume?: boolean;
+}
+
+export type TrashRestoreProgress =
+  | RestoreProgress
+  | { readonly kind: "selected"; readonly rows: readonly TrashRow[] }
+  | { readonly kind: "deploy"; readonly event: Parameters<OnProgress<StackEvent>>[0] };
+
+/** Returns what was restored. */
+export async function restoreFromTrash(
+  client: OperationClient,
+  request: TrashRestoreRequest,
+  onProgress: OnProgress<TrashRestoreProgress>,
+): Promise<readonly TrashRow[]> {
+  const { as: target = "", onlyVolume = false, overwrite = false, ref, stop = false } = request;
+  // In the call, an empty name means the item's own.
+  if (request.as === "") throw invalid("the name to restore to is empty");
+  const control = await client.control();
+  const call = { signal: client.signal, timeoutMs: LONG_TIMEOUT_MS };
+  const response = await control.restoreTrash({ ref, target, overwrite, stop, onlyVolume }, call);
+  const { deploymentId, restores, rows, warnings } = response;
+  onProgress({ kind: "selected", rows });
+  reportLabeled(onProgress, warnings);
+  if (request.detach === true) return rows;
+  const ended = [];
+  for (const restore of restores) ended.push(await untilRestored(client, { restore }, onProgress));
+  if (stop) for (const restore of ended) await untilRestarted(client, restore, onProgress);
+  const name = target || (rows[0]?.name ?? "");
+  if (deploymentId !== "") await waitForStack(client, { name }, (event) => onProgress({ kind: "deploy", event }));
+  return rows;
+}
