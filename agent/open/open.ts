@@ -27,7 +27,7 @@ import { type ContainerComponents, createContainers } from "./containers.ts";
 import { type ImageComponents, createImages } from "./images.ts";
 import { type NetworkComponents, createNetworks } from "./networks.ts";
 import type { AgentComponentsOptions } from "./options.ts";
-import { type VolumeComponents, createVolumes } from "./volumes.ts";
+import { type VolumeComponents, createVolumes, expireTrashOutsideCluster } from "./volumes.ts";
 
 export interface AgentComponents extends ContainerComponents, ImageComponents, NetworkComponents, VolumeComponents {
   /** The sink for the cluster's Redis. */
@@ -107,6 +107,7 @@ export async function openAgentComponents(
   await records.open();
   await images.open(signal);
   await volumes.open();
+  void expireTrashOutsideCluster(volumes, options);
   await volumeParts.volumeLeases.open();
   await containers.guard.open([join(stateDir, "containers"), join(stateDir, "engine")], signal);
   await localNetworks.open(signal);

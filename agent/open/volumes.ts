@@ -1,6 +1,7 @@
 // Creates this node's volumes, and the runner of the jobs that copy and back them up.
 
 import { join } from "node:path";
+import { errorText } from "../../proto/base/errors.ts";
 import type { Repositories } from "../../proto/model/volume/repository.ts";
 import type { EventBus } from "../engine/events.ts";
 import { jobHandlers } from "../volume/jobs/handlers.ts";
@@ -13,6 +14,8 @@ import { lazyRestic } from "../volume/restic/lazy.ts";
 import type { DockerCopies } from "../volume/rsync/docker-copies.ts";
 import { HostPathReporter } from "../volume/host-path-reporter.ts";
 import type { SubsystemOptions } from "./options.ts";
+
+const EXPIRY_CHECK_MS = 60_000;
 
 export interface VolumeComponents {
   /** The restic repositories of backup destinations. */
@@ -57,15 +60,32 @@ export function createVolumes(options: SubsystemOptions, events: EventBus, acces
   const { environment } = options.registries;
   const { repositories, restic } = lazyRestic({ dir: join(stateDir, "restic"), environment, clock, random });
   const leases = new VolumeLeases({ ...options, setRefusing: access.setRefusing, volumes, logger });
-  const jobDeps = { ...access, volumes, leases, restic, stateDir, runDir, clock, random, logger };
+  const volumeReporter = new VolumeReporter({ volumes, fetchSeed: access.fetchSeed, clock, logger });
+  const flushReports = (until: AbortSignal): Promise<void> => volumeReporter.flush(until);
+  const jobDeps = { ...access, flushReports, volumes, leases, restic, stateDir, runDir, clock, random, logger };
   return {
     repositories,
     volumes,
     volumeLeases: leases,
     volumePlugins: plugins,
     openDockerCopies: async () => new (await import("../volume/rsync/docker-copies.ts")).DockerCopies(volumes, clock),
-    volumeReporter: new VolumeReporter({ volumes, fetchSeed: access.fetchSeed, clock, logger }),
+    volumeReporter,
     hostPathReporter: new HostPathReporter({ clock, logger }),
     volumeJobs: new VolumeJobs({ ...jobDeps, handlerOf: jobHandlers(jobDeps), staging: volumes.staging }),
   };
+}
+
+/** In a cluster, only the leader purges. Runs until the daemon stops. */
+export async function expireTrashOutsideCluster(
+  { trash }: LocalVolumes,
+  { clock, isMember, logger, signal }: SubsystemOptions,
+): Promise<void> {
+  while (!signal.aborted)
+    try {
+      await clock.sleep(EXPIRY_CHECK_MS, signal);
+      if (trash.list().length > 0 && !isMember())
+        await (await import("../volume/trash/expiry.ts")).expireEntries(trash, clock.now(), signal);
+    } catch (error) {
+      if (!signal.aborted) logger.warn("failed to purge the trash; retrying", { error: errorText(error) });
+    }
 }

@@ -1,13 +1,14 @@
 // The records of this node's volumes and their locks. It creates, changes and removes volume directories.
-// Layout: <name>/ (record.ts), .users/ (users.ts), .removed/ (removals.ts), .staged/ (staging.ts), and .tmp/ (partly
-// created or removed volumes, emptied at startup). Volume names cannot start with a dot.
+// Layout: <name>/ (record.ts), .users/ (users.ts), .removed/ (removals.ts), .staged/ (staging.ts), .trash/ (trash/),
+// and .tmp/ (partly created or deleted volumes, emptied at startup). Volume names cannot start with a dot.
+// Invariant: a volume's data is deleted only through `dispose`, which moves it to the trash unless it is exempt.
 
 import { mkdir, readdir, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { removeLargeTree } from "../../native/index.ts";
 import { abortable } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
+import { unlessDiskFull, wrapDiskFullError } from "../../proto/base/disk-full.ts";
 import { syncDirectory } from "../../proto/base/durable.ts";
 import { SwarmError, errnoOf, errorText, exhausted, notFound } from "../../proto/base/errors.ts";
 import { KeyedLock } from "../../proto/base/keyed-lock.ts";
@@ -19,6 +20,8 @@ import type { VolumeBackends } from "./backends.ts";
 import { isSpare } from "./copy-rules.ts";
 import { type VolumeRecord, createVolumeDir, isAnonymous, readVolume, writeRecord } from "./record.ts";
 import { VolumeRemovals } from "./removals.ts";
+import type { Disposal } from "./trash/entry.ts";
+import { NodeTrash } from "./trash/trash.ts";
 import type { StoredVolume } from "./types.ts";
 
 export const TMP = ".tmp";
@@ -30,6 +33,8 @@ export interface CatalogOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** Whether the node is in a cluster. Outside one, nothing could restore from the trash, so nothing is added. */
+  readonly isMember?: () => boolean;
   readonly onChange?: (change: {
     readonly action: "create" | "destroy";
     readonly name: string;
@@ -37,11 +42,21 @@ export interface CatalogOptions {
   }) => void;
 }
 
+export interface RemovalRequest extends Pick<Disposal, "remover"> {
+  /** A current copy of the same lineage is known to exist. */
+  readonly hasSuccessor?: boolean;
+  readonly skipsTrash?: boolean | undefined;
+}
+
+/** What becomes of a volume's data. Only `fateOf` decides that. */
+export type Fate = Disposal | "deleted";
+
 /** Methods that change a volume must be called under its lock. */
 export class VolumeCatalog {
   readonly changed: Notifier = new Notifier();
   readonly removals: VolumeRemovals;
   readonly backends: VolumeBackends;
+  readonly trash: NodeTrash;
   readonly #options: CatalogOptions;
   readonly #records = new Map<string, VolumeRecord>();
   readonly #lock = new KeyedLock();
@@ -49,7 +64,12 @@ export class VolumeCatalog {
   constructor(options: CatalogOptions, backends: VolumeBackends) {
     this.#options = options;
     this.backends = backends;
-    this.removals = new VolumeRemovals({ dir: join(options.dir, REMOVED), discard: (path) => this.discard(path) });
+    this.trash = new NodeTrash(options, this);
+    this.removals = new VolumeRemovals({
+      dir: join(options.dir, REMOVED),
+      discard: (path) => this.discard(path),
+      cleared: () => this.cleared(),
+    });
   }
 
   /** `recover` may put directories back before they are read. */
@@ -58,13 +78,14 @@ export class VolumeCatalog {
     await mkdir(dir, { recursive: true, mode: 0o700 });
     await mkdir(join(dir, TMP), { recursive: true, mode: 0o700 });
     for (const name of await readdir(join(dir, TMP))) this.#clear(join(dir, TMP, name));
+    await this.trash.open();
     await recover();
     for (const name of await readdir(dir)) {
       if (name.startsWith(".")) continue;
       await this.reread(name);
       if (!this.#records.has(name)) logger.error("ignoring a volume whose volume.json is corrupt", { volume: name });
     }
-    await this.removals.open((name) => this.#records.has(name));
+    await this.removals.open((name) => this.get(name));
   }
 
   /** Detects volumes whose directory has disappeared or reappeared, such as when a disk is remounted. */
@@ -159,29 +180,59 @@ export class VolumeCatalog {
     return this.adopt(record);
   }
 
-  /** Removes the volume immediately, and deletes its files in the background. */
-  async remove(volume: StoredVolume, signal: AbortSignal): Promise<void> {
+  /** Frees the volume's name immediately. Returns whether it went to the trash. */
+  async remove(volume: StoredVolume, request: RemovalRequest, signal: AbortSignal): Promise<boolean> {
     const { path, record } = volume;
     const { name } = record;
     const backend = await this.backends.of(record);
+    const fate = await this.fateOf(volume, { ...request, cause: "removed" }, signal);
     await backend.detach(volume, signal);
     await backend.remove?.(volume, signal);
     const onGone = (): void => {
       this.#records.delete(name);
       this.#options.onChange?.({ action: "destroy", name, driver: record.driver ?? VOLUME_DRIVER });
     };
-    if (isAnonymous(record)) return this.discard(path).then(onGone);
+    const dispose = (): Promise<void> => this.dispose(volume, fate);
     // A recorded removal gives up a home and lets a task start empty, which removing a spare copy must never do.
-    // A plugin's volume has no home.
-    if (isSpare(record) || record.driver !== undefined)
-      await this.discard(path)
-        .then(onGone)
-        .then(() => syncDirectory(this.#options.dir));
-    else await this.removals.remove({ name, path }, onGone);
+    // An anonymous volume and a plugin's have no home.
+    if (isAnonymous(record) || isSpare(record) || record.driver !== undefined) await dispose().then(onGone);
+    else await this.removals.remove({ name, path, dispose }, onGone);
+    if (isAnonymous(record)) return fate !== "deleted";
     this.changed.raise();
+    await syncDirectory(this.#options.dir).catch(unlessDiskFull);
+    return fate !== "deleted";
   }
 
-  /** Frees the path immediately, and deletes the files in the background. */
+  /** Call it before the volume is detached. */
+  async fateOf(volume: StoredVolume, request: Disposal & RemovalRequest, signal: AbortSignal): Promise<Fate> {
+    const { cause, hasSuccessor = false, remover, skipsTrash } = request;
+    if (skipsTrash === true || this.#options.isMember?.() !== true) return "deleted";
+    const { isWorthKeeping } = await import("./trash/worth.ts");
+    const backend = await this.backends.of(volume.record);
+    return (await isWorthKeeping({ volume, backend, hasSuccessor }, signal)) ? { cause, remover } : "deleted";
+  }
+
+  /** Frees the path of a detached volume. */
+  async dispose(volume: StoredVolume, fate: Fate): Promise<void> {
+    if (fate === "deleted") return this.discard(volume.path);
+    await this.trash.add(volume, fate);
+    if (volume.record.containerId === "") return;
+    const { surplusAnonymous } = await import("./trash/anonymous.ts");
+    for (const { id } of surplusAnonymous(this.trash.list()))
+      void this.trash.purge(id, new AbortController().signal).catch((error: unknown) => {
+        this.#options.logger.warn("failed to delete an anonymous volume in the trash", { error: errorText(error) });
+      });
+  }
+
+  /** Disposes of a plain directory with a volume.json, whose data was displaced from a volume. */
+  async displace(path: string): Promise<void> {
+    const record = await readVolume(path);
+    if (record === "damaged") return this.discard(path);
+    const volume = { path, record };
+    await this.dispose(volume, await this.fateOf(volume, { cause: "replaced" }, new AbortController().signal));
+  }
+
+  /** Frees the path immediately, and deletes the files in the background. For a volume, use `dispose`. */
   async discard(path: string): Promise<void> {
     const rest = this.temporary();
     await rename(path, rest);

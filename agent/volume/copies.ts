@@ -11,7 +11,7 @@ import { checkMountable, isActivated, isSpare, isSupersededIn, retiredCopy, seal
 import { checkOwnDisk } from "./own-disk.ts";
 import { type CopyState, type VolumeRecord, copyOf } from "./record.ts";
 import type { CompleteCopy, StagedCopies } from "./staging.ts";
-import type { LockedVolume, StoredVolume, VolumeCopies } from "./types.ts";
+import type { Activation, LockedVolume, StoredVolume, VolumeCopies } from "./types.ts";
 import { fileSystemNow, isUntouched } from "./untouched.ts";
 import type { VolumeUsers } from "./users.ts";
 
@@ -170,7 +170,7 @@ export class LocalCopies implements VolumeCopies {
     );
   }
 
-  activate(name: string, work: ActivateWork, signal: AbortSignal): Promise<void> {
+  activate(name: string, work: Activation, signal: AbortSignal): Promise<void> {
     const copy: CopyState = { state: "active", lineage: work.lineage, epoch: work.epoch };
     const activate = async (): Promise<void> => {
       await this.#catalog.reread(name);
@@ -178,9 +178,13 @@ export class LocalCopies implements VolumeCopies {
       if (existing !== undefined && isActivated(existing.record, work)) return;
       if (work.stagedId === "") await this.#activateExisting(name, copy, signal);
       else
-        await this.#staging.withComplete({ id: work.stagedId, name }, (staged) =>
-          staged.inPlace ? this.#activateInPlace(name, copy, signal) : this.#install(staged, { copy, work }, signal),
-        );
+        await this.#staging.withComplete({ id: work.stagedId, name }, (staged) => {
+          const install = (source: StoredVolume): Promise<void> =>
+            this.#install(staged, { copy, source, work }, signal);
+          if (staged.trashEntryId !== undefined)
+            return this.#catalog.trash.restore({ id: staged.trashEntryId, to: this.#catalog.path(name) }, install);
+          return staged.inPlace === true ? this.#activateInPlace(name, copy, signal) : install(staged);
+        });
       await this.#finish(this.find(name), "open");
     };
     return this.#catalog.withLock(name, activate, signal);
@@ -204,7 +208,7 @@ export class LocalCopies implements VolumeCopies {
         await (await this.#catalog.backends.of(staged.record)).detach(staged, signal);
         signal.throwIfAborted();
         const copy = record.copy && { copy: { ...record.copy, unusedSinceMs: undefined } };
-        await this.#staging.install(staged, { ...record, ...copy, options: staged.record.options }, { keepsOld: true });
+        await this.#staging.install(staged, { ...record, ...copy, options: staged.record.options }, { old: "staged" });
       });
       await this.#finish(this.find(name), "open");
     };
@@ -249,9 +253,10 @@ export class LocalCopies implements VolumeCopies {
     await this.#activateExisting(name, copy, signal);
   }
 
+  /** `source` has the data: the staged copy itself, or an entry of the trash. */
   async #install(
     staged: CompleteCopy,
-    { copy, work }: { readonly copy: CopyState; readonly work: ActivateWork },
+    { copy, source, work }: Readonly<{ copy: CopyState; source: StoredVolume; work: Activation }>,
     signal: AbortSignal,
   ): Promise<void> {
     const { backends } = this.#catalog;
@@ -262,12 +267,22 @@ export class LocalCopies implements VolumeCopies {
     await this.checkReplaceable(name, work);
     if (existing !== undefined && !work.overwrite) await this.checkNothingKept(existing, signal);
     const backend = await backends.of(staged.record);
-    await backend.activate?.(staged, signal);
-    await backend.detach(staged, signal);
+    try {
+      await backend.activate?.(source, signal);
+    } finally {
+      await backend.detach(source, new AbortController().signal);
+    }
+    const hasSuccessor = existing !== undefined && !work.overwrite && isSupersededIn(existing.record, work.lineage);
+    const disposal = { cause: "replaced", remover: work.remover, hasSuccessor } as const;
+    const old = existing === undefined ? "deleted" : await this.#catalog.fateOf(existing, disposal, signal);
     if (existing !== undefined) await (await backends.of(existing.record)).detach(existing, signal);
     await this.#forgetRemoval(name);
     const unusedSinceMs = kindOf(staged.record) === "directory" ? await fileSystemNow(staged.path) : undefined;
-    await this.#staging.install(staged, { ...staged.record, copy: { ...copy, unusedSinceMs } });
+    await this.#staging.install(
+      staged,
+      { ...staged.record, copy: { ...copy, unusedSinceMs } },
+      { from: source.path, old },
+    );
   }
 
   /** Reporting the removal of an earlier volume with this name would give up the new home. */

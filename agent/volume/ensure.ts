@@ -2,6 +2,9 @@
 
 import type { Logger } from "../../proto/base/log.ts";
 import { checkDriverOptions, checkVolumeDriver, isPlugin } from "../../proto/model/volume/drivers.ts";
+import { FILE_LABEL } from "../../proto/model/volume/bound-file.ts";
+import { ANONYMOUS_LABEL } from "../../proto/model/volume/volume.ts";
+import { isExternal } from "./backends.ts";
 import { VolumeCatalog } from "./catalog.ts";
 import { exists } from "./content.ts";
 import type { VolumePlugins } from "./plugins/plugins.ts";
@@ -27,7 +30,7 @@ export async function ensureVolume(
   signal: AbortSignal,
 ): Promise<StoredVolume> {
   const { catalog, volumes } = deps;
-  const { change, driver, labels, name, options, seed } = request;
+  const { change, driver, labels, name, options, seed, slotMount, usedBy } = request;
   checkVolumeDriver(driver);
   // The directory may have vanished since the last rescan.
   const known = catalog.get(name);
@@ -39,7 +42,23 @@ export async function ensureVolume(
     if (isPlugin(driver)) await (await catalog.backends.of(existing.record)).create(existing, signal);
     return existing;
   }
-  const fields = { name, labels, options, containerId };
+  // A task that restarts needs its anonymous volumes and private copies, and must not be harmed for the trash's sake.
+  const isNewStorage = !(
+    ANONYMOUS_LABEL in labels ||
+    FILE_LABEL in labels ||
+    isPlugin(driver) ||
+    isExternal({ options })
+  );
+  if (isNewStorage && catalog.trash.list().length > 0)
+    await (await import("./trash/usage.ts")).checkRoomBesideTrash(catalog.trash, name);
+  const fields = {
+    name,
+    labels,
+    options,
+    containerId,
+    ...(usedBy && { usedBy }),
+    ...(slotMount !== undefined && { slotMount }),
+  };
   if (seed !== undefined) {
     const { stageSeed } = await import("./seed.ts");
     const template = { ...fields, labels: { ...labels, ...(change && { [CHANGE_LABEL]: String(change.atMs) }) } };

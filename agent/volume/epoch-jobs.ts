@@ -10,10 +10,10 @@ export function createEpochHandlers(
 ): Readonly<Record<"activate" | "retire", JobHandler>> {
   return {
     activate: {
-      run: async ({ job: { volume, work }, signal }) => {
+      run: async ({ job: { remover, volume, work }, signal }) => {
         assert(work?.$case === "activate", "the job is an activation");
         if (work.value.awaitsLease === true) await grantor.untilExpired(volume, signal);
-        await copies.activate(volume, work.value, signal);
+        await copies.activate(volume, { ...work.value, remover }, signal);
         return {};
       },
     },

@@ -1,5 +1,6 @@
 // The Local service's handlers for this node's volumes.
 
+import { hostname } from "node:os";
 import { invalid } from "../../proto/base/errors.ts";
 import {
   ListVolumesResponse,
@@ -7,13 +8,17 @@ import {
   RemoveVolumeRequest_Scope as Scope,
   Volume,
 } from "../../proto/gen/local.ts";
+import { Remover } from "../../proto/gen/trashed-volumes.ts";
 import { compileFilters } from "../../proto/model/filters.ts";
 import { labelFilters } from "../../proto/model/prune-filters.ts";
+import { userAuthor } from "../../proto/model/users/user.ts";
 import { selectVolumes } from "../../proto/model/volume/filters.ts";
 import { VOLUME_DRIVER } from "../../proto/model/volume/volume.ts";
+import type { Caller } from "../../proto/rpc/caller.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import { paginate } from "../../proto/rpc/pages.ts";
 import { isExternal } from "./backends.ts";
+import { isSpare } from "./copy-rules.ts";
 import type { LocalVolumes, Volume as FoundVolume } from "./local.ts";
 import { checkOnlyCopy, checkPluginVolumeUnneeded, notOnThisNode } from "./only-copy.ts";
 import type { PluginVolume } from "./plugins/plugins.ts";
@@ -38,10 +43,11 @@ const PRUNE_FILTERS = labelFilters<FoundVolume>(({ labels }) => labels);
 
 /** `clusterOf` returns undefined while this node is not in a cluster. */
 export function createVolumeHandlers(volumes: LocalVolumes, clusterOf: () => ClusterLink | undefined): VolumeHandlers {
-  /** Report now, so that the next command on any node sees the homes released. */
-  const reportRemovals = async (signal: AbortSignal): Promise<void> => {
+  /** Report now, so that the next command on any node sees the homes released, and the trash. */
+  const reportRemovals = async (trashBefore: unknown, signal: AbortSignal): Promise<void> => {
     const removals = volumes.removals();
-    if (removals.length > 0) await (clusterOf()?.flush(signal) ?? volumes.acknowledge(removals, signal));
+    if (removals.length > 0 || volumes.trash.list() !== trashBefore)
+      await (clusterOf()?.flush(signal) ?? volumes.acknowledge(removals, signal));
   };
   const { plugins } = volumes;
   const message = (volume: FoundVolume): Volume =>
@@ -75,18 +81,21 @@ export function createVolumeHandlers(volumes: LocalVolumes, clusterOf: () => Clu
       const driver = await ownerOfUnused(name, signal);
       return { volume: driver === undefined ? message(volumes.get(name)) : unused({ name, driver }) };
     },
-    removeVolume: async ({ name, scope = Scope.ONLY_COPY }, { signal }) => {
+    removeVolume: async ({ name, scope = Scope.ONLY_COPY }, { caller, signal }) => {
       const driver = await ownerOfUnused(name, signal);
       const cluster = clusterOf();
-      const plugin = driver ?? volumes.list().find((volume) => volume.name === name)?.driver;
+      const own = volumes.list().find((volume) => volume.name === name);
+      const plugin = driver ?? own?.driver;
       if (plugin !== undefined && scope === Scope.THIS_NODE) throw notOnThisNode({ name, driver: plugin });
       if (cluster !== undefined && scope !== Scope.THIS_NODE) {
         if (plugin !== undefined) await checkPluginVolumeUnneeded(cluster, { name, driver: plugin }, signal);
         else if (scope === Scope.ONLY_COPY) await checkOnlyCopy({ cluster, volumes }, name, signal);
       }
       if (driver !== undefined) await volumes.create({ name, driver, labels: {}, options: {} }, signal);
-      await volumes.remove(name, signal);
-      await reportRemovals(signal);
+      const superseded = own !== undefined && isSpare(own) ? await cluster?.superseded([name], signal) : undefined;
+      const trash = volumes.trash.list();
+      await volumes.remove(name, signal, { remover: removerOf(caller), hasSuccessor: superseded?.length === 1 });
+      await reportRemovals(trash, signal);
       return {};
     },
     listVolumeSnapshots: async ({ name }, { signal }) => {
@@ -98,14 +107,15 @@ export function createVolumeHandlers(volumes: LocalVolumes, clusterOf: () => Clu
       await removeVolumeSnapshot(await volumes.sized(), request, signal);
       return {};
     },
-    pruneVolumes: async function* ({ all, filters }, { signal }) {
+    pruneVolumes: async function* ({ all, filters }, { caller, signal }) {
       const fits = compileFilters(filters, PRUNE_FILTERS);
       const isWanted = (volume: FoundVolume): boolean => (all || isAnonymous(volume)) && fits(volume);
       const cluster = clusterOf();
+      const [remover, trash] = [removerOf(caller), volumes.trash.list()];
       yield* cluster === undefined
-        ? volumes.prune(isWanted, signal)
-        : pruneUnneeded({ cluster, volumes }, isWanted, signal);
-      await reportRemovals(signal);
+        ? volumes.prune(isWanted, signal, () => ({ remover }))
+        : pruneUnneeded({ cluster, volumes, remover }, isWanted, signal);
+      await reportRemovals(trash, signal);
     },
   };
 }
@@ -114,6 +124,14 @@ export function createVolumeHandlers(volumes: LocalVolumes, clusterOf: () => Clu
 export function volumeMessage(volume: FoundVolume): Volume {
   const { containers, createdAtMs, driver = VOLUME_DRIVER, labels, mountpoint, name, options } = volume;
   return { name, driver, labels, options, createdAtMs, mountpoint, containers, scope: "" };
+}
+
+/** A deployer's removals go through the leader, and arrive as jobs. */
+function removerOf(caller: Caller): Remover {
+  const local = caller.kind === "local" ? caller.user : undefined;
+  return Remover.create({
+    author: caller.kind === "user" ? userAuthor(caller.name) : `${local ?? "root"} on ${hostname()}`,
+  });
 }
 
 function checkLabels(labels: Readonly<Record<string, string>>): void {

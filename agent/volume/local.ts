@@ -5,12 +5,13 @@ import { join } from "node:path";
 import { type StorageDriver, VolumeTool } from "../../native/index.ts";
 import { type SwarmError, errorText, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type { Notifier } from "../../proto/base/notifier.ts";
+import type { PruneVolumesResponse } from "../../proto/gen/local.ts";
 import type { VolumeDisk } from "../../proto/gen/volumes.ts";
 import { VOLUME_DRIVER } from "../../proto/model/volume/volume.ts";
 import { because } from "../../proto/base/reason.ts";
 import { type BackendLoaders, VolumeBackends, kindOf } from "./backends.ts";
 import type { SizedVolumes } from "./btrfs/sized-volumes.ts";
-import { type CatalogOptions, REMOVED, TMP, VolumeCatalog } from "./catalog.ts";
+import { type CatalogOptions, REMOVED, type RemovalRequest, TMP, VolumeCatalog } from "./catalog.ts";
 import { VolumeContent } from "./content.ts";
 import { LocalCopies } from "./copies.ts";
 import { checkMountable, diskOf, isPrunable, isSpare } from "./copy-rules.ts";
@@ -23,6 +24,7 @@ import type { Removal } from "./removals.ts";
 import { type HoldRequest, type VolumeRequest, anonymous, checkNoFailover, checkSameOptions } from "./request.ts";
 import { VolumeReplicaGate } from "./replica-gate.ts";
 import { STAGED, StagedCopies } from "./staging.ts";
+import { type NodeTrash, TRASH } from "./trash/trash.ts";
 import type { StoredVolume } from "./types.ts";
 import { type VolumeUser, VolumeUsers } from "./users.ts";
 import { type KeepRequest, keepAnonymous } from "./keep-anonymous.ts";
@@ -36,8 +38,6 @@ export interface LocalVolumesOptions extends CatalogOptions {
   readonly plugins?: VolumePlugins;
   /** Defaults to overlay2. */
   readonly storage?: StorageDriver | undefined;
-  /** Whether the node is in a cluster. */
-  readonly isMember?: () => boolean;
 }
 
 export interface Volume extends VolumeRecord {
@@ -48,13 +48,14 @@ export interface Volume extends VolumeRecord {
 
 const USERS = ".users";
 /** The entries next to the volumes. */
-export const BOOKKEEPING_DIRS: readonly string[] = [TMP, USERS, REMOVED, STAGED];
+export const BOOKKEEPING_DIRS: readonly string[] = [TMP, USERS, REMOVED, STAGED, TRASH];
 
 export class LocalVolumes {
   /** Raised when a named volume was created, removed or changed, or may have been written to. */
   readonly changed: Notifier;
   readonly copies: LocalCopies;
   readonly staging: StagedCopies;
+  readonly trash: NodeTrash;
   readonly tool: VolumeTool;
   readonly gate: VolumeReplicaGate;
   readonly plugins: VolumePlugins | undefined;
@@ -79,6 +80,7 @@ export class LocalVolumes {
     this.#users = new VolumeUsers(join(options.dir, USERS));
     this.gate = new VolumeReplicaGate(options);
     this.changed = this.#catalog.changed;
+    this.trash = this.#catalog.trash;
     this.staging = new StagedCopies(this.#catalog, options.clock);
     this.copies = new LocalCopies({
       catalog: this.#catalog,
@@ -105,7 +107,7 @@ export class LocalVolumes {
 
   /** The backend of volumes with a size, which is loaded on first use. */
   sized(): Promise<SizedVolumes> {
-    const deps = { ...this.#options, copies: this.copies, staging: this.staging };
+    const deps = { ...this.#options, copies: this.copies, staging: this.staging, trash: this.trash };
     return (this.#sized ??= import("./btrfs/sized-volumes.ts").then((btrfs) => new btrfs.SizedVolumes(deps)));
   }
 
@@ -134,7 +136,7 @@ export class LocalVolumes {
     const ownName = Buffer.from(this.#options.random.bytes(32)).toString("hex");
     const named = request.name === "" ? anonymous(request, ownName) : request;
     const create = async (): Promise<void> =>
-      checkSameOptions((await this.#ensure(named, "", signal)).record, named.options);
+      checkSameOptions((await this.#ensure({ ...named, usedBy: "nothing" }, "", signal)).record, named.options);
     await this.#withLock(named.name, create, signal);
     return this.get(named.name);
   }
@@ -155,11 +157,15 @@ export class LocalVolumes {
   }
 
   /** Throws NotFound, or FailedPrecondition while a container uses it. `check` runs under the volume's lock. */
-  async remove(name: string, signal: AbortSignal, check?: (record: VolumeRecord) => void): Promise<void> {
+  async remove(
+    name: string,
+    signal: AbortSignal,
+    { check, ...request }: RemovalRequest & { readonly check?: (record: VolumeRecord) => void } = {},
+  ): Promise<void> {
     const remove = async (): Promise<void> => {
       const volume = this.#catalog.find(name);
       check?.(volume.record);
-      await this.#removeVolume(volume, signal);
+      await this.#removeVolume(volume, request, signal);
     };
     await this.#withLock(name, remove, signal);
   }
@@ -188,24 +194,25 @@ export class LocalVolumes {
     return { ...diskOf(record), ...(await (await this.#catalog.backends.of(record)).describe?.(this.stored(record))) };
   }
 
-  /** Removes the matching volumes that no container uses, and yields the size of each. */
+  /** Removes the matching volumes that no container uses, and yields the space that each frees. */
   async *prune(
     isWanted: (volume: Volume) => boolean,
     signal: AbortSignal,
-  ): AsyncGenerator<{ readonly name: string; readonly sizeBytes: number }, void, undefined> {
+    requestFor: (name: string) => RemovalRequest = () => ({}),
+  ): AsyncGenerator<PruneVolumesResponse, void, undefined> {
     for (const volume of this.list().filter((each) => each.containers === 0 && isPrunable(each) && isWanted(each))) {
       signal.throwIfAborted();
       try {
         const sizeBytes = await this.sizeBytes(volume, signal);
-        const remove = async (): Promise<void> => {
+        const remove = async (): Promise<boolean> => {
           const current = this.#catalog.find(volume.name);
           // A copy that a job has activated or replaced since it was chosen may be needed again.
           if (current.record.copy !== volume.copy) throw preconditionError("the volume has changed");
           await this.copies.checkNothingKept(current, signal);
-          await this.#removeVolume(current, signal);
+          return this.#removeVolume(current, requestFor(volume.name), signal);
         };
-        await this.#withLock(volume.name, remove, signal);
-        yield { name: volume.name, sizeBytes };
+        const isTrashed = await this.#withLock(volume.name, remove, signal);
+        yield isTrashed ? { name: volume.name, sizeBytes: 0, isTrashed } : { name: volume.name, sizeBytes };
       } catch (error) {
         // It has kept snapshots, or in the meantime it was removed or came into use.
         if (!isSwarmError(error, "NotFound", "FailedPrecondition")) throw error;
@@ -291,7 +298,7 @@ export class LocalVolumes {
   }
 
   /**
-   * Drops a removed container's references, and deletes its anonymous volumes unless another container uses them.
+   * Drops a removed container's references, and removes its anonymous volumes unless another container uses them.
    * Idempotent.
    */
   async forget(containerId: string, signal: AbortSignal): Promise<void> {
@@ -336,12 +343,12 @@ export class LocalVolumes {
     return ensureVolume(deps, { request, containerId }, signal);
   }
 
-  async #removeVolume(volume: StoredVolume, signal: AbortSignal): Promise<void> {
+  async #removeVolume(volume: StoredVolume, request: RemovalRequest, signal: AbortSignal): Promise<boolean> {
     const { name } = volume.record;
     const users = this.#usersOf(volume.record);
     if (users.length > 0) throw inUse(name, users);
     this.copies.checkUnpinned({ name, verb: "remove" });
-    await this.#catalog.remove(volume, signal);
+    return this.#catalog.remove(volume, request, signal);
   }
 
   /** The next task of an exited one runs on the current copy, so it does not hold a spare one. */

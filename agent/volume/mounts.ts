@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import type { VolumeTool } from "../../native/index.ts";
-import { preconditionError } from "../../proto/base/errors.ts";
+import { hasReason, preconditionError } from "../../proto/base/errors.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { checkVolumeName } from "../../proto/model/volume/volume.ts";
 import { kindOf } from "./backends.ts";
@@ -12,7 +12,7 @@ import { VolumeContent } from "./content.ts";
 import type { LocalCopies } from "./copies.ts";
 import { checkMountable } from "./copy-rules.ts";
 import { checkOwnDisk } from "./own-disk.ts";
-import { DATA, copyOf, hasDataDir, isAnonymous } from "./record.ts";
+import { DATA, RECORD_FILE, copyOf, hasDataDir, isAnonymous } from "./record.ts";
 import type { Refills } from "./refill.ts";
 import type { VolumeReplicaGate } from "./replica-gate.ts";
 import {
@@ -24,6 +24,7 @@ import {
   checkStack,
 } from "./request.ts";
 import type { StoredVolume } from "./types.ts";
+import { fileSystemNow } from "./untouched.ts";
 import { VolumeUsers } from "./users.ts";
 import { FILE_LABEL } from "../../proto/model/volume/bound-file.ts";
 import { DIRECTORY_LABEL, changedAtOf } from "../../proto/model/volume/directory.ts";
@@ -62,8 +63,11 @@ export class VolumeMounts {
     signal: AbortSignal,
   ): Promise<readonly string[]> {
     if (uses.length === 0) return [];
+    const [slot] = task.split(" ");
     const named = uses.map((use) =>
-      use.name === "" ? anonymous(use, anonymousVolumeName(containerId, use.target)) : use,
+      use.name === ""
+        ? anonymous({ ...use, slotMount: `${slot} ${use.target}` }, anonymousVolumeName(containerId, use.target))
+        : use,
     );
     const volumes = named.map(({ name }) => name);
     if (this.#users.isStandalone(containerId)) this.#deps.volumes.copies.checkUnreserved(volumes);
@@ -179,10 +183,17 @@ export class VolumeMounts {
     const { image, name, origin, stack, subpath = "" } = use;
     const labels = stack === undefined ? use.labels : { ...use.labels, [STACK_LABEL]: stack };
     const fileSeed = FILE_LABEL in labels ? use.seed : undefined;
-    const volume = await this.#deps.ensure({ ...use, labels, ...(fileSeed && { seed: undefined }) }, owner, signal);
+    const isNew = this.#catalog.get(name) === undefined;
+    const usedBy = this.#users.isStandalone(containerId) ? "standalone" : undefined;
+    const found = await this.#deps.ensure(
+      { ...use, labels, usedBy, ...(fileSeed && { seed: undefined }) },
+      owner,
+      signal,
+    );
+    if (stack !== undefined) checkStack(found.record, stack);
+    checkMountable(found.record);
+    const volume = await this.#noteUser(found, usedBy);
     const { path, record } = volume;
-    if (stack !== undefined) checkStack(record, stack);
-    checkMountable(record);
     await checkOwnDisk(volume, use.options);
     if (record.copy?.unusedSinceMs !== undefined)
       await this.#catalog.save({ ...record, copy: { ...record.copy, unusedSinceMs: undefined } });
@@ -208,7 +219,20 @@ export class VolumeMounts {
       { path, data, scratch: this.#catalog.temporary(), image, subpath, isMounted },
       signal,
     );
+    // Whatever changes later was written by the task (trash/worth.ts).
+    if (isNew && owner !== "") await fileSystemNow(join(path, RECORD_FILE));
     return data;
+  }
+
+  /** Only a volume that standalone containers alone have used is removed without the trash. */
+  async #noteUser(volume: StoredVolume, usedBy: "standalone" | undefined): Promise<StoredVolume> {
+    const { record } = volume;
+    if (record.usedBy === undefined || record.usedBy === usedBy) return volume;
+    return this.#catalog.save({ ...record, usedBy }).catch((error: unknown) => {
+      // A full disk need not stop the container, because an unused volume goes to the trash too.
+      if (record.usedBy !== "nothing" || !hasReason(error, "no-space")) throw error;
+      return volume;
+    });
   }
 
   async #updateDirectory(

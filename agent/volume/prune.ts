@@ -4,8 +4,10 @@ import { inBatches } from "../../proto/base/arrays.ts";
 import { unavailable } from "../../proto/base/errors.ts";
 import { plural } from "../../proto/base/text.ts";
 import type { PruneVolumesResponse } from "../../proto/gen/local.ts";
+import type { Remover } from "../../proto/gen/trashed-volumes.ts";
 import { VOLUME_PAGE_MAX } from "../../proto/model/volume/volume.ts";
-import { isPrunable, isRetained } from "./copy-rules.ts";
+import type { RemovalRequest } from "./catalog.ts";
+import { isPrunable, isRetained, isSpare } from "./copy-rules.ts";
 import type { LocalVolumes, Volume } from "./local.ts";
 import { isAnonymous } from "./record.ts";
 import type { VolumeReporter } from "./reporter.ts";
@@ -13,14 +15,14 @@ import type { VolumeReporter } from "./reporter.ts";
 /** Volumes are checked with the leader in batches just before removal, so that the response is still current. */
 const BATCH = 50;
 
-export type ClusterLink = Pick<VolumeReporter, "elsewhere" | "flush" | "isConnected" | "needed">;
+export type ClusterLink = Pick<VolumeReporter, "elsewhere" | "flush" | "isConnected" | "needed" | "superseded">;
 
 /**
  * Yields the removed volumes. If the leader cannot say which are needed, only anonymous volumes are removed. The prune
  * then ends with Unavailable.
  */
 export async function* pruneUnneeded(
-  { cluster, volumes }: { readonly cluster: ClusterLink; readonly volumes: LocalVolumes },
+  { cluster, remover, volumes }: Readonly<{ cluster: ClusterLink; volumes: LocalVolumes; remover: Remover }>,
   isWanted: (volume: Volume) => boolean,
   signal: AbortSignal,
 ): AsyncGenerator<PruneVolumesResponse, void, undefined> {
@@ -36,7 +38,10 @@ export async function* pruneUnneeded(
       kept += needed.length;
     }
     const doomed = new Set(namesOf(batch).filter((name) => !needed.includes(name)));
-    yield* volumes.prune((volume) => doomed.has(volume.name) && isWanted(volume), signal);
+    const spare = namesOf(batch.filter((volume) => doomed.has(volume.name) && isSpare(volume)));
+    const superseded = await cluster.superseded(spare, signal);
+    const requestFor = (name: string): RemovalRequest => ({ remover, hasSuccessor: superseded.includes(name) });
+    yield* volumes.prune((volume) => doomed.has(volume.name) && isWanted(volume), signal, requestFor);
   }
   if (kept === 0) return;
   const what = `${kept} named ${plural(kept, "volume was", "volumes were")} not pruned`;

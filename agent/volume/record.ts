@@ -24,6 +24,10 @@ export interface VolumeRecord {
   /** Absent until the volume is first sealed, activated or retired. Read it with `copyOf`. */
   readonly copy?: CopyState;
   readonly growth?: PendingGrowth | undefined;
+  /** Absent if a task may have used it. */
+  readonly usedBy?: "nothing" | "standalone" | undefined;
+  /** For a task's anonymous volume: the slot and the path in its container. */
+  readonly slotMount?: string | undefined;
 }
 
 export interface PendingGrowth {
@@ -54,14 +58,14 @@ export function copyOf({ copy }: VolumeRecord): CopyState {
 
 /** The subdirectory that containers mount. */
 export const DATA = "_data";
-const FILE = "volume.json";
+export const RECORD_FILE = "volume.json";
 
 export function isAnonymous({ labels }: VolumeRecord): boolean {
   return Object.hasOwn(labels, ANONYMOUS_LABEL);
 }
 
 export function writeRecord(path: string, record: VolumeRecord): Promise<void> {
-  return writeAtomic(join(path, FILE), JSON.stringify(record), { sync: true });
+  return writeAtomic(join(path, RECORD_FILE), JSON.stringify(record), { sync: true });
 }
 
 /**
@@ -78,7 +82,7 @@ export async function createVolumeDir(
     await mkdir(join(temporary, DATA), { recursive: true, mode: 0o755 });
     await fill?.(temporary);
     if (isLasting) await writeRecord(temporary, record);
-    else await writeFile(join(temporary, FILE), JSON.stringify(record), { mode: 0o600 });
+    else await writeFile(join(temporary, RECORD_FILE), JSON.stringify(record), { mode: 0o600 });
     await rename(temporary, path);
   } catch (error) {
     await rm(temporary, { recursive: true, force: true });
@@ -92,13 +96,13 @@ export async function hasDataDir(path: string): Promise<boolean> {
 }
 
 /** Returns "damaged" if volume.json is missing or cannot be parsed. */
-export async function readVolume(path: string): Promise<VolumeRecord | "damaged"> {
+export async function readVolume(path: string, file: string = RECORD_FILE): Promise<VolumeRecord | "damaged"> {
   // Releases 0.3.0 and 0.4.0 renamed the key. No migration can find every such record, because a volume's disk may be
   // mounted after the daemon starts.
   const decode = ({ guardedName, ...record }: VolumeRecord & { readonly guardedName?: string }): VolumeRecord =>
     guardedName === undefined ? record : { ...record, name: guardedName };
   try {
-    return (await readJsonFile(join(path, FILE), { decode })) ?? "damaged";
+    return (await readJsonFile(join(path, file), { decode })) ?? "damaged";
   } catch (error) {
     if (hasErrno(error, "ENOTDIR")) return "damaged";
     throw error;

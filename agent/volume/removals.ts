@@ -1,12 +1,15 @@
 // Records requested removals of named volumes until the leader acknowledges them, so that it can tell a removal from a
-// lost disk. The record is the volume's own directory, renamed and then emptied, which is atomic and needs no free
-// space.
+// lost disk. The record is a hard link to the volume's volume.json, which needs no free space. It is made first, and
+// counts only once the volume no longer has that file.
 
-import { lstat, mkdir, readdir, rename } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { link, lstat, mkdir, readdir } from "node:fs/promises";
+import { join } from "node:path";
+import { unlessMissing } from "../../proto/base/disk.ts";
 import { isDiskFull } from "../../proto/base/disk-full.ts";
 import { syncDirectory } from "../../proto/base/durable.ts";
 import { VOLUMES_MAX } from "../../proto/model/volume/volume.ts";
+import { RECORD_FILE } from "./record.ts";
+import type { StoredVolume } from "./types.ts";
 
 /** Each removal is a distinct object, so that acknowledging one does not drop a later removal of the same name. */
 export interface Removal {
@@ -17,6 +20,8 @@ interface RemovalsOptions {
   readonly dir: string;
   /** Moves a file or directory away and deletes it. */
   readonly discard: (path: string) => Promise<void>;
+  /** Resolves once those are deleted. */
+  readonly cleared: () => Promise<void>;
 }
 
 /** Calls for one name must not overlap. */
@@ -35,14 +40,21 @@ export class VolumeRemovals {
     this.#options = options;
   }
 
-  /** `exists` reports whether a volume with that name has been recreated. */
-  async open(exists: (name: string) => boolean): Promise<void> {
-    if (!(await unlessFull(mkdir(this.#options.dir, { recursive: true, mode: 0o700 })))) return;
-    for (const name of await readdir(this.#options.dir)) {
+  /** `find` returns the volume with that name, which may have been recreated. */
+  async open(find: (name: string) => StoredVolume | undefined): Promise<void> {
+    const { dir, discard } = this.#options;
+    if (!(await unlessFull(mkdir(dir, { recursive: true, mode: 0o700 })))) return;
+    for (const name of await readdir(dir)) {
+      const volume = find(name);
+      const own = volume && (await lstat(join(volume.path, RECORD_FILE)).catch(unlessMissing));
+      const recorded = await lstat(join(dir, name));
+      if (own?.ino === recorded.ino && own.dev === recorded.dev) {
+        await discard(join(dir, name));
+        continue;
+      }
       this.#pending.set(name, { name });
       this.#recorded.add(name);
-      if (!exists(name)) this.#requested.add(name);
-      await this.#empty(name);
+      if (volume === undefined) this.#requested.add(name);
     }
   }
 
@@ -59,18 +71,27 @@ export class VolumeRemovals {
   }
 
   /**
-   * Removes the volume's directory, and calls `onGone` when the removal becomes pending. If it cannot be recorded it
+   * Removes the volume's directory with `dispose`, and calls `onGone` when the removal becomes pending. If it cannot be recorded it
    * still happens, and the leader may consider the volume missing, which loses no data.
    */
-  async remove({ name, path }: { readonly name: string; readonly path: string }, onGone: () => void): Promise<void> {
-    const { dir, discard } = this.#options;
+  async remove(
+    { dispose, name, path }: Readonly<{ name: string; path: string; dispose: () => Promise<void> }>,
+    onGone: () => void,
+  ): Promise<void> {
+    const { cleared, dir, discard } = this.#options;
     const fits = this.#pending.has(name) || this.#pending.size < VOLUMES_MAX;
-    const record = async (): Promise<void> => {
-      await mkdir(dir, { recursive: true, mode: 0o700 });
-      await rename(path, join(dir, name));
-    };
-    const isRecorded = fits && !this.#recorded.has(name) && (await unlessFull(record()));
-    if (!isRecorded) await discard(path);
+    const marker = join(dir, name);
+    const isDue = fits && !this.#recorded.has(name);
+    const isLinked =
+      isDue &&
+      (await link(join(path, RECORD_FILE), marker).then(
+        () => true,
+        () => false,
+      ));
+    await dispose().catch(async (error: unknown) => {
+      if (isLinked) await discard(marker);
+      throw error;
+    });
     if (fits) this.#pending.set(name, { name });
     this.#requested.add(name);
     for (const oldest of this.#requested) {
@@ -78,10 +99,12 @@ export class VolumeRemovals {
       this.#requested.delete(oldest);
     }
     onGone();
-    if (!isRecorded) return;
+    if (!isDue) return;
+    // The volume may be a symlink to another disk, and on tmpfs a link needs an inode, which deleting files frees.
+    const mark = (): Promise<unknown> => mkdir(marker, { recursive: true, mode: 0o700 });
+    if (!isLinked && !(await unlessFull(mark())) && !(await unlessFull(cleared().then(mark)))) return;
     this.#recorded.add(name);
-    await this.#empty(name);
-    await unlessFull(Promise.all([syncDirectory(dir), syncDirectory(dirname(path))]));
+    await unlessFull(syncDirectory(dir));
   }
 
   async drop(removal: Removal): Promise<void> {
@@ -92,14 +115,6 @@ export class VolumeRemovals {
     if (!this.#recorded.delete(name)) return;
     await discard(join(dir, name));
     await unlessFull(syncDirectory(dir));
-  }
-
-  async #empty(name: string): Promise<void> {
-    const path = join(this.#options.dir, name);
-    // A volume may have been a symlink to another disk, whose files must not be deleted.
-    if (!(await lstat(path)).isDirectory()) return;
-    // Entries that cannot be moved, such as mount points, are deleted with the directory after the acknowledgment.
-    await Promise.allSettled((await readdir(path)).map((entry) => this.#options.discard(join(path, entry))));
   }
 }
 

@@ -1,4 +1,4 @@
-// The handlers of the jobs that delete volumes, and a stack's images, from this node.
+// The handlers of the jobs that remove volumes, and a stack's images, from this node.
 
 import { defined } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -17,8 +17,11 @@ const RETRY_MS = 500;
 
 export function removeHandler({ clock, volumes }: Readonly<{ clock: Clock; volumes: LocalVolumes }>): JobHandler {
   return {
-    async run({ job: { volume: name, work }, progress, signal }) {
-      const { createdAtMs, stack, waits } = defined(work?.$case === "remove" ? work.value : undefined, "the removal");
+    async run({ job: { remover, volume: name, work }, progress, signal }) {
+      const { createdAtMs, skipsTrash, stack, waits } = defined(
+        work?.$case === "remove" ? work.value : undefined,
+        "the removal",
+      );
       const check = (record: VolumeRecord): void => {
         if (stack !== "" && (record.labels[STACK_LABEL] !== stack || isExternal(record)))
           throw new SwarmError("PermissionDenied", `volume ${name} is not a local volume of stack ${stack}`);
@@ -29,7 +32,9 @@ export function removeHandler({ clock, volumes }: Readonly<{ clock: Clock; volum
         waits && isSwarmError(error, "FailedPrecondition") && !volumes.hasStandaloneUser(name);
       const onRetry = (error: unknown): void => progress({ error: errorText(error) });
       try {
-        await retry({ clock, signal, delay: RETRY_MS, retryIf, onRetry }, () => volumes.remove(name, signal, check));
+        await retry({ clock, signal, delay: RETRY_MS, retryIf, onRetry }, () =>
+          volumes.remove(name, signal, { check, remover, skipsTrash }),
+        );
       } catch (error) {
         if (!isSwarmError(error, "NotFound")) throw error;
       }

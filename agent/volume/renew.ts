@@ -1,6 +1,6 @@
 // Renews a kept anonymous volume for `up --renew-anon-volumes`. The volume changes places with an empty one, and its
 // old data waits inside the new directory (staging.ts), so that the deploy's rollback can exchange them again.
-// Invariant: a volume has at most one earlier copy, and an exchange deletes nothing.
+// Invariant: a volume has at most one earlier copy. The one before it goes to the trash.
 
 import { lstat } from "node:fs/promises";
 import { join } from "node:path";
@@ -43,7 +43,7 @@ export async function followRenewal({ catalog, staging }: Deps, request: Request
   if (isRestored || isRenewed) await checkExchangeable(request);
   if (isTrial) return isRestored || isRenewed;
   // A later service of the same name continues with the current data, and has no version to roll back to.
-  if ((isRenewed || !isSameService) && (await exists(earlierPath))) await catalog.discard(earlierPath);
+  if ((isRenewed || !isSameService) && (await exists(earlierPath))) await catalog.displace(earlierPath);
   if (isRestored) await staging.exchange(relabeled(record, { renewal, origin: earlier.labels[ORIGIN_LABEL] }));
   else if (isRenewed) {
     const empty = relabeled(record, { renewal, origin: undefined });

@@ -16,8 +16,11 @@ import type { Client } from "../../proto/rpc/methods.ts";
 import { VolumeInventory } from "./inventory.ts";
 import type { LocalVolumes } from "./local.ts";
 import type { FetchSeed } from "./seed.ts";
+import { TrashReporter } from "./trash/reporter.ts";
 
 const CHECK_EVERY_MS = 5_000;
+/** While the trash has entries on a nearly full disk. */
+const URGENT_CHECK_EVERY_MS = 1_000;
 const REPORT_MS_MAX = 10_000;
 /** How long a command waits for its change to reach the leader. */
 const FLUSH_MS_MAX = 2_000;
@@ -25,7 +28,7 @@ const FLUSH_MS_MAX = 2_000;
 const REQUEST_MS_MAX = 10_000;
 const RETRY_MS = 200;
 
-type Leader = Pick<Client<typeof DispatcherService>, "neededVolumes" | "reportVolumes">;
+type Leader = Pick<Client<typeof DispatcherService>, "neededVolumes" | "reportTrash" | "reportVolumes">;
 /** The reports that the leader has stored, by volume name. */
 type Stored = ReadonlyMap<string, VolumeReport>;
 
@@ -69,12 +72,13 @@ export class VolumeReporter {
   async run(leader: Leader, sessionId: string, signal: AbortSignal): Promise<void> {
     const { clock, logger, volumes } = this.#options;
     let stored: Stored | undefined;
+    const trash = new TrashReporter({ leader, sessionId, volumes, clock });
     this.#leader = leader;
     try {
       for (;;) {
         const waiting = [...this.#waiting];
         try {
-          stored = await abortable(this.#report({ leader, sessionId, stored }, signal), signal);
+          stored = await abortable(this.#report({ leader, sessionId, stored, trash }, signal), signal);
           for (const reported of waiting) reported.raise();
         } catch (error) {
           signal.throwIfAborted();
@@ -82,7 +86,7 @@ export class VolumeReporter {
           stored = undefined;
           logger.warn("failed to report this node's volumes; retrying", { error: errorText(error) });
         }
-        await volumes.changed.waitAtMost(clock, CHECK_EVERY_MS, signal);
+        await volumes.changed.waitAtMost(clock, trash.isUrgent ? URGENT_CHECK_EVERY_MS : CHECK_EVERY_MS, signal);
       }
     } finally {
       this.#leader = undefined;
@@ -100,6 +104,11 @@ export class VolumeReporter {
   /** Returns which of the given volumes (at most one page) a service refers to, or the reason why that is unknown. */
   async needed(names: readonly string[], signal: AbortSignal): Promise<readonly string[] | "no leader"> {
     return (await this.#query(names, signal))?.names ?? "no leader";
+  }
+
+  /** Returns those of the given replicas and retired copies whose current copy is known to be on a ready node. */
+  async superseded(names: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
+    return names.length === 0 || !this.isConnected ? [] : ((await this.#query(names, signal))?.superseded ?? []);
   }
 
   /** Returns the hostnames of the other nodes that have a copy, or undefined if no leader can tell. */
@@ -129,12 +138,23 @@ export class VolumeReporter {
 
   /** Returns what the leader has stored afterwards, or undefined if it cannot store volumes yet. */
   async #report(
-    to: { readonly leader: Leader; readonly sessionId: string; readonly stored: Stored | undefined },
+    to: {
+      readonly leader: Leader;
+      readonly sessionId: string;
+      readonly stored: Stored | undefined;
+      readonly trash: TrashReporter;
+    },
     signal: AbortSignal,
   ): Promise<Stored | undefined> {
     const { leader, sessionId, stored } = to;
-    const { volumes } = this.#options;
+    const { logger, volumes } = this.#options;
     const { removals, reports } = await this.#inventory.take(signal);
+    // In this order, whoever sees that a volume is gone also finds it in the trash.
+    await to.trash.report(signal).catch((error: unknown) => {
+      signal.throwIfAborted();
+      if (error instanceof AssertionError) throw error;
+      logger.warn("failed to report this node's trash; retrying", { error: errorText(error) });
+    });
     const names = new Set(reports.map(({ name }) => name));
     // Only a complete report can convey that a volume has disappeared.
     const isComplete = stored === undefined || [...stored.keys()].some((name) => !names.has(name));

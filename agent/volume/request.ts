@@ -12,7 +12,7 @@ import { ANONYMOUS_LABEL, VOLUME_DRIVER } from "../../proto/model/volume/volume.
 import type { VolumeRecord } from "./record.ts";
 import type { Origin } from "./refill.ts";
 
-export interface VolumeRequest {
+export interface VolumeRequest extends Pick<VolumeRecord, "slotMount" | "usedBy"> {
   /** Empty for an anonymous volume. */
   readonly name: string;
   /** Empty means that of an existing volume, or else "local". */

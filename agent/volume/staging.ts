@@ -11,11 +11,12 @@ import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 import { namesIn } from "../../proto/base/optional-files.ts";
 import { checkVolumeName } from "../../proto/model/volume/volume.ts";
 import { isExternal } from "./backends.ts";
-import { type VolumeCatalog, creationError } from "./catalog.ts";
+import { type Fate, type VolumeCatalog, creationError } from "./catalog.ts";
 import { exists, isEmpty } from "./content.ts";
 import { type VolumeRecord, createVolumeDir, readVolume, writeRecord } from "./record.ts";
 import { checkSpace } from "../../proto/base/disk-space.ts";
-import type { StoredVolume, VolumeStaging, VolumeTemplate } from "./types.ts";
+import { withPurgeHint } from "./trash/hint.ts";
+import type { StagedElsewhere, StoredVolume, VolumeStaging, VolumeTemplate } from "./types.ts";
 
 export const STAGED = ".staged";
 /** In a volume's directory: the volume as it was before a renewal (renew.ts). */
@@ -24,11 +25,20 @@ export const EARLIER = "earlier";
 export const RENEWAL_LABEL = "tsswarm.anonymous.renewal";
 const COMPLETE = "complete";
 const IN_PLACE = "in place";
+const IN_TRASH = "in trash ";
 const OLD = ".old";
 const ID = /^[a-zA-Z0-9][\w.-]{0,199}$/;
 
-export interface CompleteCopy extends StoredVolume {
-  readonly inPlace: boolean;
+export interface CompleteCopy extends StoredVolume, StagedElsewhere {}
+
+interface Installation {
+  /**
+   * For the volume that it replaces. "staged" makes that the staged copy, which lasts as long as a job names it. The
+   * default suits only a copy that has all of the volume's data.
+   */
+  readonly old?: Fate | "staged";
+  /** The directory to install, if it is not the staged copy's. */
+  readonly from?: string;
 }
 
 export class StagedCopies implements VolumeStaging {
@@ -60,7 +70,7 @@ export class StagedCopies implements VolumeStaging {
       const earlier = join(path, EARLIER);
       if (!(await exists(path))) await rename(old, path);
       else if ((await exists(earlier)) && (await isEmpty(earlier))) await rename(old, earlier);
-      else await this.#catalog.discard(old);
+      else await this.#catalog.dispose({ record, path: old }, { cause: "replaced" });
     }
   }
 
@@ -83,9 +93,9 @@ export class StagedCopies implements VolumeStaging {
     return { record, path };
   }
 
-  async complete(id: string, options?: { readonly inPlace: boolean }): Promise<void> {
+  async complete(id: string, { inPlace = false, trashEntryId }: StagedElsewhere = {}): Promise<void> {
     const path = this.#path(id);
-    const content = options?.inPlace === true ? IN_PLACE : "";
+    const content = trashEntryId !== undefined ? IN_TRASH + trashEntryId : inPlace ? IN_PLACE : "";
     await this.#lock
       .run(id, () => writeAtomic(join(path, COMPLETE), content, { sync: true }))
       .catch((error: unknown) => {
@@ -109,7 +119,11 @@ export class StagedCopies implements VolumeStaging {
   async checkSpace(needBytes: number, what: string): Promise<void> {
     const check = async (): Promise<void> => checkSpace(await statfs(dirname(this.#dir)), { needBytes, what });
     // A job that is repeated after a crash may need the space of its first attempt, which is still being deleted.
-    await check().catch(() => this.#catalog.cleared().then(check));
+    await check()
+      .catch(() => this.#catalog.cleared().then(check))
+      .catch((error: unknown) => {
+        throw withPurgeHint(this.#catalog.trash, error);
+      });
   }
 
   temporary(): string {
@@ -126,7 +140,9 @@ export class StagedCopies implements VolumeStaging {
       const record = await readVolume(path);
       if (record === "damaged" || record.name !== of.name || !(await this.isComplete(of.id)))
         throw preconditionError(`the received copy of volume ${of.name} is missing or incomplete on this node`);
-      await use({ record, path, inPlace: (await readFile(join(path, COMPLETE), "utf8")) === IN_PLACE });
+      const content = await readFile(join(path, COMPLETE), "utf8");
+      const trashEntryId = content.startsWith(IN_TRASH) ? content.slice(IN_TRASH.length) : undefined;
+      await use({ record, path, inPlace: content === IN_PLACE, trashEntryId });
     });
   }
 
@@ -146,23 +162,21 @@ export class StagedCopies implements VolumeStaging {
     }
   }
 
-  /**
-   * Makes the staged copy the volume, with that record. The caller holds both locks and has detached both copies. With
-   * `keepsOld`, the replaced volume becomes the staged copy, and so lasts as long as a job names that.
-   */
+  /** Makes the staged copy the volume, with that record. The caller holds both locks and has detached both copies. */
   async install(
     staged: StoredVolume,
     record: VolumeRecord,
-    { keepsOld = false }: { readonly keepsOld?: boolean } = {},
+    { from = staged.path, old: fate = "deleted" }: Installation = {},
   ): Promise<void> {
     const catalog = this.#catalog;
     const path = catalog.path(record.name);
     const old = `${staged.path}${OLD}`;
-    const replaces = catalog.get(record.name) !== undefined;
+    const replaced = catalog.get(record.name)?.record;
+    const replaces = replaced !== undefined;
     try {
-      await writeRecord(staged.path, record);
+      await writeRecord(from, record);
       if (replaces) await rename(path, old);
-      await rename(staged.path, path).catch(async (error: unknown) => {
+      await rename(from, path).catch(async (error: unknown) => {
         if (replaces) await rename(old, path);
         throw error;
       });
@@ -170,11 +184,12 @@ export class StagedCopies implements VolumeStaging {
       throw creationError(error, path);
     }
     try {
-      await Promise.all([syncDirectory(dirname(path)), syncDirectory(this.#dir)]);
+      await Promise.all([...new Set([dirname(path), dirname(from), this.#dir])].map((dir) => syncDirectory(dir)));
     } finally {
       catalog.adopt(record);
     }
-    if (replaces) await (keepsOld ? rename(old, staged.path) : catalog.discard(old));
+    if (replaces)
+      await (fate === "staged" ? rename(old, staged.path) : catalog.dispose({ record: replaced, path: old }, fate));
     await rm(join(path, COMPLETE), { force: true });
   }
 

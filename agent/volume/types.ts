@@ -83,6 +83,8 @@ export interface VolumeBackend {
   readonly retire?: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
   /** Whether it holds diverged data besides its contents, which only a user may delete. */
   readonly hasKept?: (volume: StoredVolume, signal: AbortSignal) => Promise<boolean>;
+  /** Whether one of its snapshots has files. */
+  readonly hasPast?: (volume: StoredVolume, signal: AbortSignal) => Promise<boolean>;
   /** The space that removing the volume frees. */
   readonly sizeBytes: (volume: StoredVolume, signal: AbortSignal) => Promise<number>;
   /** Called every few seconds until it is true. */
@@ -104,6 +106,16 @@ export interface LockedVolume {
   readonly save: (record: VolumeRecord) => Promise<StoredVolume>;
   /** Creates the volume, which must not exist, in the given state. */
   readonly create: (template: VolumeTemplate, copy: CopyState) => Promise<StoredVolume>;
+}
+
+/** `remover` is recorded with the copy that it replaces. */
+export type Activation = ActivateWork & Pick<VolumeJob, "remover">;
+
+/** Where the data of a staged copy is, if it is not in the copy's own directory. */
+export interface StagedElsewhere {
+  /** In the node's replica or retired copy, which is activated instead. */
+  readonly inPlace?: boolean;
+  readonly trashEntryId?: string | undefined;
 }
 
 /** `LocalVolumes.copies`: this node's copies, for jobs. */
@@ -131,7 +143,7 @@ export interface VolumeCopies {
   readonly seal: (name: string, epoch: number, signal: AbortSignal) => Promise<StoredVolume>;
   /** Throws FailedPrecondition if a staged copy could not replace what is here. An empty `lineage` matches no copy. */
   readonly checkReplaceable: (name: string, by: Pick<ActivateWork, "lineage" | "overwrite">) => Promise<void>;
-  readonly activate: (name: string, work: ActivateWork, signal: AbortSignal) => Promise<void>;
+  readonly activate: (name: string, work: Activation, signal: AbortSignal) => Promise<void>;
   readonly retire: (name: string, work: RetireWork, signal: AbortSignal) => Promise<void>;
 }
 
@@ -139,11 +151,8 @@ export interface VolumeCopies {
 export interface VolumeStaging {
   /** Creates a directory with the record and an empty `_data`, or returns the existing one. It is then incomplete. */
   readonly staged: (id: string, template: VolumeTemplate) => Promise<StoredVolume>;
-  /**
-   * Durably allows activation. The caller has synced the data. With `inPlace`, the data went into the node's replica or
-   * retired copy, which is activated instead.
-   */
-  readonly complete: (id: string, options?: { readonly inPlace: boolean }) => Promise<void>;
+  /** Durably allows activation. The caller has synced the data. */
+  readonly complete: (id: string, elsewhere?: StagedElsewhere) => Promise<void>;
   readonly isComplete: (id: string) => Promise<boolean>;
   /** Deletes all other staged copies. Nothing may be writing to them. */
   readonly keepOnly: (ids: ReadonlySet<string>, signal: AbortSignal) => Promise<void>;

@@ -12,6 +12,11 @@ export function isDiskFull(error: unknown): boolean {
   return errno === "ENOSPC" || errno === "EDQUOT";
 }
 
+/** For `catch`, where the step may be skipped on a full disk. */
+export function unlessDiskFull(error: unknown): void {
+  if (!isDiskFull(error)) throw error;
+}
+
 /** Turns a "disk full" error into a message with the fix. Returns other errors unchanged. */
 export function wrapDiskFullError(error: unknown, dir: string): unknown {
   if (!isDiskFull(error)) return error;

@@ -231,7 +231,7 @@ test("a volume in use is not removed, also after a restart, and anonymous volume
   assert.equal(readFileSync(join(data, "file"), "utf8"), "kept");
   await again.remove("data", bound());
   await assert.rejects(again.remove("data", bound()), { code: "NotFound", message: "get data: no such volume" });
-  assert.deepEqual(readdirSync(join(bed.base, "users")).sort(), [".removed", ".staged", ".tmp", ".users"]);
+  assert.deepEqual(readdirSync(join(bed.base, "users")).sort(), [".removed", ".staged", ".tmp", ".trash", ".users"]);
 });
 
 test("a volume on another file system is mounted while in use, and removing it never deletes the data", async () => {
@@ -309,7 +309,7 @@ test("an invalid volume name creates no directory", async () => {
     const made = volumes.create({ name, driver: "", labels: {}, options: {} }, bound());
     await assert.rejects(made, { code: "InvalidArgument" }, name);
   }
-  assert.deepEqual(readdirSync(join(bed.base, "names")).sort(), [".removed", ".staged", ".tmp", ".users"]);
+  assert.deepEqual(readdirSync(join(bed.base, "names")).sort(), [".removed", ".staged", ".tmp", ".trash", ".users"]);
   const { name } = await volumes.create({ name: "", driver: "local", labels: {}, options: {} }, bound());
   assert.match(name, /^[0-9a-f]{64}$/);
   assert.ok(lstatSync(join(bed.base, "names", name, "_data")).isDirectory());
@@ -349,7 +349,8 @@ test("a removed volume whose data directory cannot be moved does not keep the da
   const volumes = await open("stuck");
   const { mountpoint } = await volumes.create(use("data"), bound());
   execFileSync("mount", ["-t", "tmpfs", "tmpfs", mountpoint]);
-  t.after(() => execFileSync("umount", ["--lazy", join(bed.base, "stuck/.removed/data/_data")]));
+  const rest = join(bed.base, "stuck/.tmp");
+  t.after(() => execFileSync("umount", ["--lazy", ...readdirSync(rest).map((name) => join(rest, name, "_data"))]));
   await volumes.remove("data", bound());
   assert.deepEqual((await open("stuck")).removals(), [{ name: "data" }]);
 });

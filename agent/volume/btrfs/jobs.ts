@@ -10,6 +10,7 @@ import { sizeOption } from "../../../proto/model/volume/sized.ts";
 import { kindOf } from "../backends.ts";
 import { checkMountable, isSpare } from "../copy-rules.ts";
 import type { LeaseGrantor } from "../lease/grantor.ts";
+import { withPurgeHint } from "../trash/hint.ts";
 import type { JobHandler, JobRun, LockedVolume } from "../types.ts";
 import { growVolume } from "./growth.ts";
 import { pullCopy, pullReplica } from "./pull.ts";
@@ -62,7 +63,10 @@ export function resizeHandler(sized: SizedVolumes): JobHandler {
         if (isSpare(record)) checkMountable(record);
         const { capacityBytes } = optionsOf({ options: { size: sizeOption(work.value.capacityBytes) } });
         if (capacityBytes <= optionsOf(record).capacityBytes) return optionsOf(record).capacityBytes;
-        await growVolume(await sized.pool(volume, signal), { record, save, toBytes: capacityBytes }, signal);
+        const pool = await sized.pool(volume, signal);
+        await growVolume(pool, { record, save, toBytes: capacityBytes }, signal).catch((error: unknown) => {
+          throw withPurgeHint(sized.deps.trash, error);
+        });
         return capacityBytes;
       };
       return { totalBytes: await copies.locked(name, resize, signal) };

@@ -12,7 +12,10 @@ import { type SizedOptions, sizedOptions } from "../../../proto/model/volume/siz
 import { exists, isEmpty } from "../content.ts";
 import { checkMountable, isSpare } from "../copy-rules.ts";
 import { DATA, type VolumeRecord, copyOf } from "../record.ts";
+import { withPurgeHint } from "../trash/hint.ts";
+import type { NodeTrash } from "../trash/trash.ts";
 import type { StoredVolume, VolumeBackend, VolumeCopies, VolumeStaging, WithSnapshot } from "../types.ts";
+import { listHistory } from "./history/entries.ts";
 import { IMAGE, createImage, imageBytes, isMountPoint, poolOf, spaceOf } from "./image.ts";
 import { createLive, deleteLive, keepLive, promote, snapshotLive } from "./live.ts";
 import { Pool, type PoolDeps } from "./pool.ts";
@@ -23,6 +26,7 @@ import { dataIn } from "./subvolumes.ts";
 export interface SizedDeps extends PoolDeps {
   readonly copies: VolumeCopies;
   readonly staging: VolumeStaging;
+  readonly trash: NodeTrash;
 }
 
 const KEPT_REPORTED_MAX = 8;
@@ -91,6 +95,13 @@ export class SizedVolumes implements VolumeBackend {
 
   async hasKept(volume: StoredVolume, signal: AbortSignal): Promise<boolean> {
     return (await (await this.pool(volume, signal)).snapshots()).some(({ kind }) => kind === "kept");
+  }
+
+  async hasPast(volume: StoredVolume, signal: AbortSignal): Promise<boolean> {
+    const pool = await this.pool(volume, signal);
+    for (const { dir } of [...(await pool.snapshots()), ...(await listHistory(pool))])
+      if (!(await isEmpty(dataIn(dir)))) return true;
+    return false;
   }
 
   /** Includes the snapshots. */
@@ -199,7 +210,7 @@ export class SizedVolumes implements VolumeBackend {
       await createImage(partial, { name: record.name, sizeBytes: capacityBytes }, signal);
     } catch (error) {
       await rm(partial, { force: true });
-      throw error;
+      throw withPurgeHint(this.deps.trash, error);
     }
     await rename(partial, join(path, IMAGE));
     await syncDirectory(path);

@@ -22,6 +22,8 @@ export interface JobDeps {
   readonly runTestCommand: RunTestCommand;
   readonly fetchSeed: FetchSeed;
   readonly removeImages: RemoveImages;
+  /** Waits briefly for the leader to receive this node's volumes and trash. */
+  readonly flushReports: (signal: AbortSignal) => Promise<void>;
   readonly stateDir: string;
   readonly runDir: string;
   readonly clock: Clock;
@@ -30,12 +32,14 @@ export interface JobDeps {
 }
 
 /** "copy" is for plain volumes. */
-type JobKind = NonNullable<VolumeJob["work"]>["$case"] | "replace" | "sizedCopy";
+type JobKind = NonNullable<VolumeJob["work"]>["$case"] | "replace" | "sizedCopy" | "trashRestore";
 
 const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler> } = {
   backup: async (deps) => (await (await import("../backup/jobs.ts")).backupJobs(deps)).backup,
   restore: async (deps) => (await (await import("../backup/jobs.ts")).backupJobs(deps)).restore,
   replace: async (deps) => (await import("../seed.ts")).replaceHandler(deps),
+  trashRestore: async ({ volumes }) => (await import("../trash/jobs.ts")).trashRestoreHandler(volumes),
+  purge: async ({ volumes }) => (await import("../trash/jobs.ts")).purgeHandler(volumes),
   restoreTest: async (deps) => (await import("../backup/restore-test.ts")).restoreTestHandler(deps),
   copy: async (deps) => (await import("../rsync/copy-job.ts")).createCopyHandler(deps),
   activate: async ({ leases, volumes }) =>
@@ -64,16 +68,30 @@ export function jobHandlers(deps: JobDeps): (job: VolumeJob) => Promise<JobHandl
       return Promise.reject(preconditionError("this node cannot run the volume job; upgrade it"));
     const handler =
       loaded.get(kind) ??
-      load(deps).catch((error: unknown) => {
-        loaded.delete(kind);
-        throw error;
-      });
+      load(deps)
+        .then((each) => reportingTrash(each, deps))
+        .catch((error: unknown) => {
+          loaded.delete(kind);
+          throw error;
+        });
     loaded.set(kind, handler);
     return handler;
   };
 }
 
+/** A command that waits for a job then sees what the job did to the trash. */
+function reportingTrash(handler: JobHandler, { flushReports, volumes }: JobDeps): JobHandler {
+  const run: JobHandler["run"] = async (job) => {
+    const before = volumes.trash.list();
+    const result = await handler.run(job);
+    if (volumes.trash.list() !== before) await flushReports(job.signal);
+    return result;
+  };
+  return { ...handler, run };
+}
+
 function kindOf({ work }: VolumeJob): JobKind | undefined {
   if (seedOf({ work }) !== undefined) return "replace";
+  if (work?.$case === "restore" && work.value.source?.data?.$case === "trashEntryId") return "trashRestore";
   return work?.$case === "copy" && work.value.sized ? "sizedCopy" : work?.$case;
 }

@@ -40,6 +40,7 @@ export const ACCESS: AccessTable = {
     stream: NODES,
     taskFiles: NODES,
     reportVolumes: NODES,
+    reportTrash: NODES,
     reportHostPaths: NODES,
     neededVolumes: NODES,
     reportVolumeJobs: NODES,

@@ -49,6 +49,7 @@ export function dispatcherHandlers({ leadership, managers }: AgentHandlersOption
       yield* leader(context).handlers.taskFiles(request, context);
     },
     reportVolumes: (request, context) => Promise.try(() => leader(context).handlers.reportVolumes(request, context)),
+    reportTrash: (request, context) => Promise.try(() => leader(context).handlers.reportTrash(request, context)),
     reportHostPaths: (request, context) =>
       Promise.try(() => leader(context).handlers.reportHostPaths(request, context)),
     neededVolumes: (request, context) => Promise.try(() => leader(context).handlers.neededVolumes(request, context)),

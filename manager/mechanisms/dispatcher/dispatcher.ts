@@ -146,6 +146,7 @@ export class Dispatcher {
       },
       reportVolumes: (request, { caller }) =>
         reportVolumes(store, request, () => this.#sessions.current(caller, request.sessionId).nodeId),
+      reportTrash: () => Promise.resolve({ stored: false }),
       reportHostPaths: (request, { caller }) =>
         reportHostPaths(store, request, () => this.#sessions.current(caller, request.sessionId).nodeId),
       neededVolumes: ({ names }, { caller }) =>

@@ -10,6 +10,7 @@ import {
   type VolumeReport,
 } from "../../../proto/gen/volumes.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import { canBeRetired } from "../../../proto/model/volume/epoch.ts";
 import { isVolumeReplica } from "../../../proto/model/volume/replica-health.ts";
 import { VOLUME_PAGE_MAX } from "../../../proto/model/volume/volume.ts";
 import type { Store } from "../../persistence/store/store.ts";
@@ -65,15 +66,23 @@ export function neededVolumes(view: ReadTx, node: NormalizedNode, names: readonl
   return {
     names: names.filter(isNeeded),
     elsewhere: names.length === 1 ? { names: names.flatMap(hosts).sort() } : undefined,
+    superseded: names.filter((name) => isSuperseded(view, node, name)),
   };
 }
 
 /** Whether the node's copy is retired, and the copy that replaced it is known to exist. */
 function wasMovedAway(view: ReadTx, node: NormalizedNode, name: string): boolean {
+  return copyOn(view, node, name).disk?.state === VolumeDisk_State.RETIRED && isSuperseded(view, node, name);
+}
+
+/** Whether a ready node has the current copy, with everything that this node's replica or retired copy has. */
+function isSuperseded(view: ReadTx, node: NormalizedNode, name: string): boolean {
   const copies = view.volumes.byName(name);
   const own = copies.find(({ nodeId }) => nodeId === node.id);
-  if (own?.disk?.state !== VolumeDisk_State.RETIRED || own.disk.diverged || isHome(own)) return false;
-  const { epoch, lineage } = own.disk;
+  if (own?.disk === undefined || canBeRetired(own) || own.disk.diverged || isHome(own)) return false;
+  const { lineage, state } = own.disk;
+  // A replica has the epoch of its home.
+  const epoch = own.disk.epoch - (state === VolumeDisk_State.REPLICA ? 1 : 0);
   return copies.some(
     ({ disk, missing, nodeId }) =>
       disk?.state === VolumeDisk_State.ACTIVE &&

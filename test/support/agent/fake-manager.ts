@@ -95,6 +95,7 @@ export class FakeManager {
     stream: (requests, { signal }) => this.#stream(requests, signal),
     taskFiles: async function* () {},
     reportVolumes: () => Promise.resolve({ stored: true }),
+    reportTrash: () => Promise.resolve({ stored: true }),
     armVolumeLease: () => Promise.resolve({}),
     disarmVolumeLease: () => Promise.resolve({ replaced: false }),
     reportVolumeJobs: () => Promise.resolve({}),

@@ -141,6 +141,7 @@ function clientOf(dispatcher: () => Dispatcher | undefined): Client<typeof Dispa
     },
     taskFiles: (request, { signal }) => handlers().taskFiles(request, context(signal)),
     reportVolumes: async (request, { signal }) => handlers().reportVolumes(request, context(signal)),
+    reportTrash: async (request, { signal }) => handlers().reportTrash(request, context(signal)),
     reportVolumeJobs: async (request, { signal }) => handlers().reportVolumeJobs(request, context(signal)),
     reportHost: async (request, { signal }) => handlers().reportHost(request, context(signal)),
     reportHostPaths: async (request, { signal }) => handlers().reportHostPaths(request, context(signal)),

@@ -62,6 +62,7 @@ class TestNode {
         this.requests.push(request);
         return reportVolumes(this.store, request, () => "n1");
       },
+      reportTrash: () => Promise.resolve({ stored: true }),
       neededVolumes: ({ names }) =>
         Promise.resolve(neededVolumes(this.store.view(), findNode(this.store.view(), "n1"), names)),
       ...change,
@@ -188,10 +189,10 @@ test("the volume of a service without a container is not free space", async (t) 
   assert.deepEqual(await retained(), new Set());
 });
 
-test("a removal without a leader survives a restart, frees the files, and comes before the new volume", async (t) => {
+test("a removal without a leader survives a restart, and comes before the new volume", async (t) => {
   const node = await withHome(t);
   await node.volumes.remove("data", signal);
-  assert.deepEqual(readdirSync(join(node.dir, ".removed/data")), []);
+  assert.deepEqual(readdirSync(join(node.dir, ".removed")), ["data"]);
   await node.start();
   await node.require("data");
   await node.start();

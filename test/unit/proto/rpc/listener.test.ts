@@ -35,6 +35,7 @@ const ACCESS = {
   reportHostPaths: worker,
   neededVolumes: worker,
   reportVolumeJobs: worker,
+  reportTrash: worker,
   armVolumeLease: worker,
   disarmVolumeLease: worker,
   reportHost: worker,

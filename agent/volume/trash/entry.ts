@@ -1,0 +1,47 @@
+// An entry of the trash: a volume's directory, renamed to ID.TIME.CAUSE.REMOVER. All that the volume's own record
+// does not say is in that name, so one rename adds an entry atomically and needs no free space.
+
+import { join } from "node:path";
+import { Remover } from "../../../proto/gen/trashed-volumes.ts";
+import { readVolume } from "../record.ts";
+import type { StoredVolume } from "../types.ts";
+
+/** A restore rewrites volume.json before the directory leaves the trash, so it first links the record to this name. */
+export const ORIGINAL_RECORD = "trashed.json";
+const NAME = /^([0-9a-z]{25})\.(\d+)\.(removed|replaced)\.([\w-]*)$/;
+/** A file name has at most 255 bytes. */
+const AUTHOR_BYTES_MAX = 100;
+const REMOVAL_ID_BYTES_MAX = 32;
+
+export interface Disposal {
+  readonly cause: "removed" | "replaced";
+  readonly remover?: Remover | undefined;
+}
+
+export interface Trashed extends Disposal, StoredVolume {
+  readonly id: string;
+  /** By this node's clock. */
+  readonly removedAtMs: number;
+}
+
+export function entryName({ cause, id, removedAtMs, remover }: Omit<Trashed, "path" | "record">): string {
+  const limited = (text: string | undefined, bytes: number): string =>
+    Buffer.from(text ?? "").toString("utf8", 0, bytes);
+  const author = limited(remover?.author, AUTHOR_BYTES_MAX);
+  const removalId = limited(remover?.removalId, REMOVAL_ID_BYTES_MAX);
+  const encoded =
+    remover === undefined ? [] : Remover.encode(Remover.create({ ...remover, author, removalId })).finish();
+  return [id, removedAtMs, cause, Buffer.from(encoded).toString("base64url")].join(".");
+}
+
+/** Returns undefined if the name or the record is invalid. */
+export async function readEntry(dir: string, name: string): Promise<Trashed | undefined> {
+  const [, id, time, cause, encoded = ""] = NAME.exec(name) ?? [];
+  if (id === undefined) return undefined;
+  const path = join(dir, name);
+  const original = await readVolume(path, ORIGINAL_RECORD);
+  const record = original === "damaged" ? await readVolume(path) : original;
+  if (record === "damaged") return undefined;
+  const remover = encoded === "" ? undefined : Remover.decode(Buffer.from(encoded, "base64url"));
+  return { id, removedAtMs: Number(time), cause: cause as Disposal["cause"], remover, path, record };
+}
