@@ -1,5 +1,6 @@
 // Changes the state of this node's copies: seals, activates and retires them, and pins them while a job reads them.
 
+import { join } from "node:path";
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { preconditionError, SwarmError } from "../../proto/base/errors.ts";
@@ -7,10 +8,11 @@ import { because } from "../../proto/base/reason.ts";
 import type { ActivateWork, RetireWork } from "../../proto/gen/volume-jobs.ts";
 import { isExternal, kindOf } from "./backends.ts";
 import type { VolumeCatalog } from "./catalog.ts";
+import { exists } from "./content.ts";
 import { checkMountable, isActivated, isSpare, isSupersededIn, retiredCopy, sealedCopy } from "./copy-rules.ts";
 import { checkOwnDisk } from "./own-disk.ts";
 import { type CopyState, type VolumeRecord, copyOf } from "./record.ts";
-import type { CompleteCopy, StagedCopies } from "./staging.ts";
+import { type CompleteCopy, IN_POOL, type StagedCopies } from "./staging.ts";
 import type { Activation, LockedVolume, StoredVolume, VolumeCopies } from "./types.ts";
 import { fileSystemNow, isUntouched } from "./untouched.ts";
 import type { VolumeUsers } from "./users.ts";
@@ -126,7 +128,7 @@ export class LocalCopies implements VolumeCopies {
     const name = this.#reservations.values().find((each) => names.includes(each.name))?.name;
     if (name !== undefined)
       throw preconditionError(
-        `volume ${name} is being restored from a backup: wait for that, or cancel it with "tsswarm volume restore ${name} --cancel"`,
+        `volume ${name} is being restored: wait for that, or cancel it with "tsswarm volume restore ${name} --cancel"`,
       );
   }
 
@@ -262,6 +264,7 @@ export class LocalCopies implements VolumeCopies {
     const { backends } = this.#catalog;
     const { name } = staged.record;
     const existing = this.#catalog.get(name);
+    if (await exists(join(staged.path, IN_POOL))) return this.#installInPool(staged, { copy, work }, signal);
     if (existing !== undefined) this.checkUnpinned({ name, verb: "replace" });
     if (existing !== undefined) this.#checkIdle({ name, verb: "replace" });
     await this.checkReplaceable(name, work);
@@ -282,6 +285,24 @@ export class LocalCopies implements VolumeCopies {
       staged,
       { ...staged.record, copy: { ...copy, unusedSinceMs } },
       { from: source.path, old },
+    );
+  }
+
+  /** The file system stays mounted, so a job that reads a snapshot of it is not in the way. */
+  async #installInPool(
+    staged: StoredVolume,
+    { copy, work }: { readonly copy: CopyState; readonly work: Activation },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { name } = staged.record;
+    const volume = this.find(name);
+    this.#checkIdle({ name, verb: "replace" });
+    await this.checkReplaceable(name, work);
+    const { installInPlace } = await this.#catalog.backends.of(volume.record);
+    if (installInPlace === undefined) throw preconditionError(`volume ${name} was replaced meanwhile`);
+    await installInPlace(
+      { volume, staged, copy, remover: work.remover, save: (record) => this.#catalog.save(record) },
+      signal,
     );
   }
 

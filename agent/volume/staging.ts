@@ -23,6 +23,8 @@ export const STAGED = ".staged";
 export const EARLIER = "earlier";
 /** The IDs of the service and of the renewal that the data belongs to, separated by a space. */
 export const RENEWAL_LABEL = "tsswarm.anonymous.renewal";
+/** In a staged copy: its data is in the file system of the volume that it replaces (btrfs/in-place/). */
+export const IN_POOL = "in-pool";
 const COMPLETE = "complete";
 const IN_PLACE = "in place";
 const IN_TRASH = "in trash ";
@@ -84,7 +86,7 @@ export class StagedCopies implements VolumeStaging {
     const prepare = async (): Promise<void> => {
       await mkdir(this.#dir, { recursive: true, mode: 0o700 });
       if (!(await exists(path))) return createVolumeDir(record, { path, temporary: this.temporary() });
-      await rm(join(path, COMPLETE), { force: true });
+      for (const marker of [COMPLETE, IN_POOL]) await rm(join(path, marker), { force: true });
       await writeRecord(path, record);
     };
     await this.#lock.run(id, prepare).catch((error: unknown) => {
@@ -101,6 +103,10 @@ export class StagedCopies implements VolumeStaging {
       .catch((error: unknown) => {
         throw wrapDiskFullError(error, path);
       });
+  }
+
+  has(id: string): Promise<boolean> {
+    return exists(this.#path(id));
   }
 
   isComplete(id: string): Promise<boolean> {

@@ -79,6 +79,8 @@ export interface VolumeBackend {
   readonly remove?: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
   /** Prepares a copy, or a complete staged copy, to become active. The record still has the previous state. */
   readonly activate?: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
+  /** Replaces the idle volume's data with that of a staged copy in its own file system, and saves the record. */
+  readonly installInPlace?: (install: InPlaceInstall, signal: AbortSignal) => Promise<void>;
   /** The record says "retired", and no container is running on the copy. */
   readonly retire?: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
   /** Whether it holds diverged data besides its contents, which only a user may delete. */
@@ -91,6 +93,12 @@ export interface VolumeBackend {
   readonly hasData: (volume: StoredVolume) => Promise<boolean>;
   /** Extra fields for the report, every few seconds. Raise `LocalVolumes.changed` to report a change sooner. */
   readonly describe?: (volume: StoredVolume) => Promise<Partial<VolumeDisk>>;
+}
+
+export interface InPlaceInstall extends Pick<LockedVolume, "save">, Pick<VolumeJob, "remover"> {
+  readonly volume: StoredVolume;
+  readonly staged: StoredVolume;
+  readonly copy: CopyState;
 }
 
 export type VolumeTemplate = Pick<VolumeRecord, "labels" | "name" | "options"> &
@@ -153,6 +161,7 @@ export interface VolumeStaging {
   readonly staged: (id: string, template: VolumeTemplate) => Promise<StoredVolume>;
   /** Durably allows activation. The caller has synced the data. */
   readonly complete: (id: string, elsewhere?: StagedElsewhere) => Promise<void>;
+  readonly has: (id: string) => Promise<boolean>;
   readonly isComplete: (id: string) => Promise<boolean>;
   /** Deletes all other staged copies. Nothing may be writing to them. */
   readonly keepOnly: (ids: ReadonlySet<string>, signal: AbortSignal) => Promise<void>;

@@ -62,8 +62,9 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   ],
   "volume backups": [["Show whether the scheduled backups work", "tsswarm volume backups --schedules"]],
   "volume unfence": [["Resume a frozen database whose standby is off", "tsswarm volume unfence data --force"]],
-  "volume snapshots": [["Find the data that a failover left behind", "tsswarm volume snapshots data"]],
+  "volume snapshots": [["List the times that a volume can go back to", "tsswarm volume snapshots data"]],
   "volume restore": [
+    ["Go back ten minutes", "tsswarm volume restore shop_data --at 10m"],
     ["Restore a lost volume from its newest backup", "tsswarm volume restore data"],
     ["Put a running stack back to its newest backups", "tsswarm volume restore --stack shop --overwrite --stop"],
     ["Restore an older backup beside it", "tsswarm volume restore data --backup 4f2a91c0 --as data-old"],

@@ -100,7 +100,7 @@ export const FEATURES: readonly Feature[] = [
   {
     level: 5,
     what: "restoring from a snapshot or the trash",
-    fields: ["VolumeRestore.source?", "VolumeJob.work.restore.source?"],
+    fields: ["VolumeRestore.source?", "VolumeJob.work.restore.source?", "VolumeJob.work.restore.keepsHistory?"],
     otherwise: "refuse",
   },
   {

@@ -1,4 +1,4 @@
-// The restore job: extracts a backup into a staged copy, which the leader then activates.
+// The restore job: fills a staged copy from a backup or a snapshot, which the leader then activates.
 
 import { startConfined } from "../../../native/index.ts";
 import { assert } from "../../../proto/base/assert.ts";
@@ -42,7 +42,13 @@ const EACH = 'for f; do t=$(stat -c %y "$f") || exit; fallocate --dig-holes "$f"
 /** Programs are left alone, because a write removes their capabilities. */
 const ALL = `exec find /volume -type f -size +64k ! -perm /7111 -exec sh -c '${EACH}' sh {} +`;
 
-export function volumeRestoreHandler(deps: RestoreDeps): JobHandler {
+/** Fills the staged copy from the start, and leaves it incomplete. */
+export type FillRestore = (run: JobRun, work: RestoreWork) => ReturnType<typeof download>;
+
+export function volumeRestoreHandler(
+  deps: RestoreDeps,
+  fill: FillRestore = (run, work) => download(deps, run, work),
+): JobHandler {
   const { copies, staging } = deps;
   return {
     async run(run) {
@@ -54,7 +60,7 @@ export function volumeRestoreHandler(deps: RestoreDeps): JobHandler {
       const existing = await copies.locked(job.volume, ({ volume }) => Promise.resolve(volume), signal);
       if (existing !== undefined && work.stack !== "") checkStack(existing.record, work.stack);
       await copies.checkReplaceable(job.volume, { lineage: "", overwrite: work.overwrite });
-      const { result } = await download(deps, run, work);
+      const { result } = await fill(run, work);
       await staging.complete(work.stagedId);
       return result;
     },
@@ -102,7 +108,15 @@ async function downloadOnce(
   };
   const template = restoredVolume(job.volume, manifest, work);
   const needBytes = fillsHoles ? sizeBytes : manifest.allocatedBytes;
-  const filling = { stagedId: work.stagedId, template, needBytes, worstBytes: sizeBytes, entries, fill };
+  const filling = {
+    stagedId: work.stagedId,
+    template,
+    needBytes,
+    worstBytes: sizeBytes,
+    entries,
+    fill,
+    keepsHistory: work.keepsHistory,
+  };
   const { dir, path, warnings } = await fillStaged(deps, filling, signal).catch((error: unknown) => {
     if (!fillsHoles || !isSwarmError(error, "ResourceExhausted")) throw error;
     const hint = "restic 0.15 or later would need no space for the holes of sparse files";

@@ -21,21 +21,23 @@ const MARGIN = 1.1;
 
 export interface RoomDeps {
   readonly staging: VolumeStaging;
-  readonly sized: () => Promise<Pick<SizedVolumes, "emptyStaged" | "pool">>;
+  readonly sized: () => Promise<Pick<SizedVolumes, "emptyStaged" | "fillInPlace" | "pool">>;
 }
 
-interface Filling {
+export interface Filling {
   readonly stagedId: string;
   readonly template: VolumeTemplate;
   /** The space that the files are expected to take while they are written, and the most that they can. */
   readonly needBytes: number;
   readonly worstBytes: number;
   readonly entries: number;
+  /** The files are earlier data of the volume that they replace, whose snapshots should therefore stay. */
+  readonly keepsHistory?: boolean | undefined;
   /** Writes the files into an empty directory. */
   readonly fill: (dir: string) => Promise<"done" | "full">;
 }
 
-interface Filled {
+export interface Filled {
   /** The staged copy's directory. */
   readonly path: string;
   readonly dir: string;
@@ -46,7 +48,10 @@ interface Filled {
 export async function fillStaged(deps: RoomDeps, filling: Filling, signal: AbortSignal): Promise<Filled> {
   const { fill, needBytes, stagedId, template } = filling;
   const capacityBytes = sizedOptions(template.options)?.capacityBytes;
-  if (capacityBytes !== undefined) return fillSized(deps, { ...filling, capacityBytes }, signal);
+  if (capacityBytes !== undefined) {
+    const inPlace = filling.keepsHistory === true ? await (await deps.sized()).fillInPlace(filling, signal) : undefined;
+    return inPlace ?? fillSized(deps, { ...filling, capacityBytes }, signal);
+  }
   const { path } = await deps.staging.staged(stagedId, template);
   const dir = join(path, DATA);
   await removeLargeTree(dir);
@@ -76,8 +81,7 @@ async function fillSized(
     const size = bytes === capacityBytes ? {} : { size: sizeOption(bytes) };
     return deps.staging.staged(stagedId, { ...template, options: { ...template.options, ...size } });
   };
-  const roomFor = (bytes: number): number =>
-    (Math.ceil((bytes * MARGIN + entries * ENTRY_BYTES) / STEP_BYTES) + 1) * STEP_BYTES;
+  const roomFor = (bytes: number): number => sizeToHold({ bytes, entries });
   const larger = roomFor(Math.max(needBytes, capacityBytes));
   const sizes = [...(needBytes < capacityBytes ? [capacityBytes] : []), larger, roomFor(Math.max(larger, worstBytes))];
   for (const triedBytes of sizes) {
@@ -103,6 +107,11 @@ async function fillSized(
     return { dir, path: staged.path, warnings: sizeBytes > capacityBytes ? [grown] : [] };
   }
   throw nodeIsFull(template);
+}
+
+/** The size of a file system that those files fit into. */
+export function sizeToHold({ bytes, entries }: Readonly<Record<"bytes" | "entries", number>>): number {
+  return (Math.ceil((bytes * MARGIN + entries * ENTRY_BYTES) / STEP_BYTES) + 1) * STEP_BYTES;
 }
 
 function nodeIsFull({ name }: VolumeTemplate): SwarmError {

@@ -41,6 +41,8 @@ export class Pool {
   readonly receiving: Semaphore = new Semaphore(1);
   /** The volume's size. The file can be larger. */
   capacityBytes = 0;
+  /** The room beyond that size for what restores have staged or replaced (in-place/room.ts). */
+  lentBytes = 0;
   readonly #name: string;
   readonly #deps: PoolDeps;
   readonly #resizing = new Semaphore(1);
@@ -126,7 +128,8 @@ export class Pool {
     } catch (error) {
       const stepBytes = Math.max(RESERVE_STEP_BYTES, Math.floor(this.capacityBytes / 100));
       const sizeBytes = (await imageBytes(this.dir)) + stepBytes;
-      const limitBytes = Math.max(this.capacityBytes, this.#wantedBytes) + stepBytes * RESERVE_STEPS_MAX;
+      const limitBytes =
+        Math.max(this.capacityBytes + this.lentBytes, this.#wantedBytes) + stepBytes * RESERVE_STEPS_MAX;
       if (!isDiskFull(error) || sizeBytes > limitBytes) throw error;
       await this.#grow(sizeBytes, signal).catch((refusal: unknown) => {
         // Callers react to a full volume by deleting snapshots.

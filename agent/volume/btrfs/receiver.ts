@@ -77,7 +77,7 @@ export async function dropSuperseded(pool: Pool, signal: AbortSignal): Promise<v
 
 /** Returns the room that a transfer borrowed to the host, once the data fits without it. */
 export async function returnRoom(pool: Pool, capacityBytes: number, signal: AbortSignal): Promise<void> {
-  const sizeBytes = Math.max(capacityBytes, RESIZED_BYTES_MIN);
+  const sizeBytes = Math.max(capacityBytes + pool.lentBytes, RESIZED_BYTES_MIN);
   if ((await imageBytes(pool.dir)) <= sizeBytes || cramped.has(pool)) return;
   await pool.sync(signal);
   if ((await spaceOf(pool.dir)).usedBytes > sizeBytes * SHRINK_BELOW_SHARE) return;

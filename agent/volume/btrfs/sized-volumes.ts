@@ -9,14 +9,23 @@ import { syncDirectory, writeAtomic } from "../../../proto/base/durable.ts";
 import { unavailable } from "../../../proto/base/errors.ts";
 import type { VolumeDisk } from "../../../proto/gen/volumes.ts";
 import { type SizedOptions, sizedOptions } from "../../../proto/model/volume/sized.ts";
+import type { Filled, Filling } from "../backup/room.ts";
 import { exists, isEmpty } from "../content.ts";
 import { checkMountable, isSpare } from "../copy-rules.ts";
 import { DATA, type VolumeRecord, copyOf } from "../record.ts";
 import { withPurgeHint } from "../trash/hint.ts";
 import type { NodeTrash } from "../trash/trash.ts";
-import type { StoredVolume, VolumeBackend, VolumeCopies, VolumeStaging, WithSnapshot } from "../types.ts";
+import type {
+  InPlaceInstall,
+  StoredVolume,
+  VolumeBackend,
+  VolumeCopies,
+  VolumeStaging,
+  WithSnapshot,
+} from "../types.ts";
 import { listHistory } from "./history/entries.ts";
 import { IMAGE, createImage, imageBytes, isMountPoint, poolOf, spaceOf } from "./image.ts";
+import { settleNext } from "./in-place/next.ts";
 import { createLive, deleteLive, keepLive, promote, snapshotLive } from "./live.ts";
 import { Pool, type PoolDeps } from "./pool.ts";
 import { Sender } from "./sender.ts";
@@ -52,6 +61,7 @@ export class SizedVolumes implements VolumeBackend {
 
   async open(volume: StoredVolume, signal: AbortSignal): Promise<void> {
     const pool = await this.pool(volume, signal);
+    await settleNext(pool, volume.record, signal);
     // A crash can leave one with older data, which would count as the copy's own once the replica is retired.
     if (copyOf(volume.record).state === "replica") await deleteLive(pool, signal);
     if (isSpare(volume.record)) return;
@@ -82,6 +92,7 @@ export class SizedVolumes implements VolumeBackend {
     if (await exists(join(volume.path, NEW))) await this.open(volume, signal);
     const pool = await this.pool(volume, signal);
     if (isSpare(volume.record)) await pool.interrupt("the copy is being activated");
+    await settleNext(pool, volume.record, signal);
     await promote(pool, volume.record, signal);
   }
 
@@ -89,6 +100,7 @@ export class SizedVolumes implements VolumeBackend {
     const { diverged = false, epoch } = copyOf(volume.record);
     const pool = await this.pool(volume, signal);
     this.#stopSending(volume.path);
+    await settleNext(pool, volume.record, signal);
     if (diverged) await keepLive(pool, { epoch, createdAtMs: this.deps.clock.now() }, signal);
     else await pool.unmountData(signal);
   }
@@ -174,6 +186,16 @@ export class SizedVolumes implements VolumeBackend {
     await pool.mountData(signal);
     return join(staged.path, DATA);
   }
+
+  async fillInPlace(filling: Filling, signal: AbortSignal): Promise<Filled | undefined> {
+    return (await import("./in-place/stage.ts")).fillInPlace(this, filling, signal);
+  }
+
+  readonly installInPlace = async (install: InPlaceInstall, signal: AbortSignal): Promise<void> => {
+    // The replicas follow with the new epoch, from the snapshots that the next sender inherits.
+    this.#stopSending(install.volume.path);
+    await (await import("./in-place/install.ts")).installInPlace(this, install, signal);
+  };
 
   readonly withSnapshot: WithSnapshot = (name, read, signal) => {
     const { copies } = this.deps;

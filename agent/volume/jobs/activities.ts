@@ -3,6 +3,7 @@
 import { abortable } from "../../../proto/base/abort.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
+import { snapshotOf } from "../../../proto/model/volume/jobs.ts";
 
 /** Concurrent jobs of each kind. Other kinds, and final copies, never wait for a turn. */
 const COPIES_MAX = 4;
@@ -46,7 +47,9 @@ export class Activities {
   }
 
   /** Limits the bulk work that runs at the same time. */
-  inTurn<T>({ work }: VolumeJob, action: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  inTurn<T>({ peerNodeId, volume, work }: VolumeJob, action: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    // A restore from the volume's own snapshot copies nothing.
+    if (peerNodeId === "" && snapshotOf({ work })?.volume === volume) return action();
     const isBulk =
       work?.$case === "backup" || work?.$case === "restore" || (work?.$case === "copy" && !work.value.final);
     return isBulk ? this.#turns[work.$case].run(action, signal) : action();

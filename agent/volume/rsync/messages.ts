@@ -83,7 +83,7 @@ async function readMessage(pipe: Readable): Promise<Readonly<Record<string, unkn
   }
 }
 
-async function readFrame(pipe: Readable): Promise<Buffer> {
+export async function readFrame(pipe: Readable): Promise<Buffer> {
   const length = (await readBytes(pipe, 4)).readUInt32BE();
   if (length > FRAME_BYTES_MAX) throw invalidMessage("frame");
   return length === 0 ? Buffer.alloc(0) : readBytes(pipe, length);

@@ -53,7 +53,8 @@ export async function receiveVolume(receiving: Receiving, signal: AbortSignal): 
       writes.received(bytes);
       report(bytes);
     };
-    await runRsync(receiving, { to: mirror.data, sparse: wanted.sparseFiles > 0, onProgress: onCopied }, signal);
+    const target = { to: mirror.data, sparse: wanted.sparseFiles > 0, onProgress: onCopied };
+    await receiveFiles({ pipe, final: work.final }, target, signal);
     report(totalBytes);
   } catch (error) {
     await writes.settled();
@@ -72,7 +73,12 @@ export async function receiveVolume(receiving: Receiving, signal: AbortSignal): 
   await staging.complete(work.stagedId);
 }
 
-async function runRsync({ pipe, work }: Receiving, target: CopyTarget, signal: AbortSignal): Promise<void> {
+/** Resolves once rsync has succeeded on both nodes. */
+export async function receiveFiles(
+  { final, pipe }: { readonly pipe: Duplex; readonly final: boolean },
+  target: CopyTarget,
+  signal: AbortSignal,
+): Promise<void> {
   const { channel, exited } = startReceiver(target, signal);
   assert(channel !== undefined, "the receiver has a channel");
   let failure: Error | undefined;
@@ -83,7 +89,7 @@ async function runRsync({ pipe, work }: Receiving, target: CopyTarget, signal: A
   pipe.pipe(channel).pipe(pipe, { end: false });
   const exit = await exited;
   // A full disk here also makes the source fail.
-  if (failure === undefined || ranOutOfSpace(exit)) checkExit(exit, work);
+  if (failure === undefined || ranOutOfSpace(exit)) checkExit(exit, { final });
   pipe.unpipe(channel).resume();
   await ended;
   if (failure !== undefined) throw failure;

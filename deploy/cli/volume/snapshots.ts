@@ -1,9 +1,10 @@
-// `volume snapshots`: lists the snapshots of a volume on this node, or deletes a kept one.
+// `volume snapshots`: lists the snapshots of a volume, or deletes a kept one on this node.
 
 import type { Command } from "commander";
-import { printUtc } from "../../../proto/base/timestamp.ts";
-import type { VolumeSnapshot } from "../../../proto/gen/local.ts";
-import { type Context, print } from "../context.ts";
+import type { HistorySnapshot } from "../../../proto/gen/volume-history.ts";
+import { printStateTime } from "../../../proto/model/volume/time.ts";
+import { listSnapshots } from "../../client/queries/volume-snapshots.ts";
+import { type Context, print, warnAll } from "../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { FORMAT_HELP } from "../options.ts";
 
@@ -11,6 +12,7 @@ const COLUMNS: Columns = [
   ["ID", "ID"],
   ["KIND", "Kind"],
   ["CREATED AT", "CreatedAt"],
+  ["NODE", "Node"],
   ["PATH", "Path"],
 ];
 
@@ -18,23 +20,23 @@ export function addSnapshotsCommand(command: Command, context: Context): void {
   const { signal } = context;
   command
     .command("snapshots")
-    .description("List the snapshots of a volume with a size on this node")
+    .description("List the snapshots of a volume with a size")
     .argument("<volume>")
     .option("--format <string>", FORMAT_HELP)
     .option("-q, --quiet", "Only display snapshot IDs")
-    .option("--rm <string>", "Delete the kept snapshot with this ID")
+    .option("--rm <string>", "Delete the kept snapshot with this ID on this node")
     .action(async (name: string, options: ListOptions & { readonly rm?: string }) => {
-      const local = await context.local();
       if (options.rm === undefined) {
-        const { snapshots } = await local.listVolumeSnapshots({ name }, { signal });
+        const { snapshots, warnings } = await listSnapshots(context, name);
         printList(context, { rows: snapshots.map(rowOf), columns: COLUMNS, id: "ID" }, options);
+        warnAll(context, warnings);
       } else {
-        await local.removeVolumeSnapshot({ name, id: options.rm }, { signal });
+        await (await context.local()).removeVolumeSnapshot({ name, id: options.rm }, { signal });
         print(context, options.rm);
       }
     });
 }
 
-function rowOf({ createdAtMs, id, kind, path }: VolumeSnapshot): Row {
-  return { ID: id, Kind: kind, CreatedAt: printUtc(createdAtMs), Path: path };
+function rowOf({ createdAtMs, hostname, id, kind, path }: HistorySnapshot): Row {
+  return { ID: id, Kind: kind, CreatedAt: printStateTime(createdAtMs), Node: hostname, Path: path };
 }

@@ -52,6 +52,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "listBackupSummaries",
   "listTrash",
   "listBackups",
+  "listVolumeHistory",
   "watchBackup",
   "listNetworks",
   "getNetwork",

@@ -35,6 +35,7 @@ import {
   repositoryOf,
 } from "../../mechanisms/volumes/backups/find-destination.ts";
 import { listBackupStates, listBackups } from "./list.ts";
+import { listVolumeHistory, restoreVolumeAt } from "./points/handlers.ts";
 import { runHousekeeping } from "./repository/handler.ts";
 import { restoreVolumes } from "./restore-many.ts";
 import { cancelRestoreTest, scheduleRestoreTest, startRestoreTest } from "./restore-tests.ts";
@@ -51,7 +52,9 @@ type BackupMethod = Extract<
   | `${string}RestoreTest`
   | "cancelVolumeRestore"
   | "restoreVolume"
+  | "restoreVolumeAt"
   | "restoreVolumes"
+  | "listVolumeHistory"
   | "listDirectoryVolumes"
   | "compareDirectory"
   | "replaceVolume"
@@ -71,6 +74,8 @@ export function backupHandlers(deps: BackupDeps & NodeQueryDeps): Pick<ClusterCo
     listBackupStates: paged(clock, (request) => listBackupStates(store.view(), request)),
     listBackups: (request, { signal }) => listBackups(deps, request, signal),
     restoreVolume: (request, { signal }) => restoreVolume(deps, request, signal),
+    restoreVolumeAt: (request, { signal }) => restoreVolumeAt(deps, request, signal),
+    listVolumeHistory: ({ volume }, { signal }) => listVolumeHistory(deps, volume, signal),
     restoreVolumes: (request, { signal }) => restoreVolumes(deps, request, signal),
     listDirectoryVolumes: async ({ ref: stack }, { signal }) => {
       const view = store.view();

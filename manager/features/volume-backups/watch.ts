@@ -51,7 +51,7 @@ export async function* watchBackup(deps: BackupDeps, id: string, signal: AbortSi
 
 function unconfirmed({ hostname, volume }: VolumeRestore): SwarmError {
   return preconditionError(
-    `the restore of volume ${volume} is still pending, because ${hostname} does not respond and may have installed the backup: bring ${hostname} back, or remove it with "tsswarm node rm ${hostname}" if it is lost`,
+    `the restore of volume ${volume} is still pending, because ${hostname} does not respond and may have installed the data: bring ${hostname} back, or remove it with "tsswarm node rm ${hostname}" if it is lost`,
   );
 }
 

@@ -67,6 +67,8 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   listBackupStates: "view",
   listBackups: ["deploy", "volume backups", "backups"],
   restoreVolume: ["deploy", "volume restore", "backups"],
+  restoreVolumeAt: ["deploy", "volume restore", "backups"],
+  listVolumeHistory: ["deploy", "volume snapshots", "backups"],
   restoreVolumes: ["deploy", "volume restore", "backups"],
   listDirectoryVolumes: ["deploy", "up", "stacks"],
   compareDirectory: ["deploy", "up", "stacks"],

@@ -4,7 +4,12 @@ import type { MountedImage } from "../../gen/specs.ts";
 import { sanitizeLine } from "../../base/sanitize.ts";
 import { codeOnly } from "../../base/reason.ts";
 import { reworded } from "../../base/warning.ts";
-import { type VolumeJob, type VolumeJobStatus, VolumeJobStatus_State } from "../../gen/volume-jobs.ts";
+import {
+  type SnapshotRef,
+  type VolumeJob,
+  type VolumeJobStatus,
+  VolumeJobStatus_State,
+} from "../../gen/volume-jobs.ts";
 
 /** The programs that copy volumes, named as in `VolumeSupport`. */
 export type VolumeEngine = "btrfs" | "restic" | "rsync";
@@ -56,6 +61,12 @@ export function limitedStatus(status: VolumeJobStatus): VolumeJobStatus {
     snapshotId: line(status.snapshotId, SNAPSHOT_ID_LENGTH_MAX),
     warnings: status.warnings.slice(0, WARNINGS_MAX).map((warning) => reworded(warning, line)),
   };
+}
+
+/** The snapshot that the job restores a volume from. */
+export function snapshotOf({ work }: Pick<VolumeJob, "work">): SnapshotRef | undefined {
+  const data = work?.$case === "restore" ? work.value.source?.data : undefined;
+  return data?.$case === "snapshot" ? data.value : undefined;
 }
 
 /** The project files that the job replaces a volume with. */

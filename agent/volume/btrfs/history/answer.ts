@@ -21,10 +21,10 @@ export async function* answerHistory(
   const list = async ({ volume }: LockedVolume): Promise<Partial<NodeVolumeHistory>> => {
     if (volume === undefined || kindOf(volume.record) !== "sized") return {};
     const pool = await sized.pool(volume, signal);
-    const kept = (await pool.snapshots())
-      .filter(({ kind }) => kind === "kept")
+    const readable = (await pool.snapshots())
+      .filter(({ kind }) => kind !== "sent")
       .map((each) => ({ ...each, id: idOf(each), path: dataIn(each.dir) }));
-    const snapshots = [...kept, ...(await listHistory(pool)).map((each) => ({ ...each, path: "" }))]
+    const snapshots = [...readable, ...(await listHistory(pool)).map((each) => ({ ...each, path: "" }))]
       .map(({ createdAtMs, id, kind, path }) => HistorySnapshot.create({ id, kind, createdAtMs, path }))
       .sort((a, b) => a.createdAtMs - b.createdAtMs)
       .slice(-SNAPSHOTS_LISTED_MAX);

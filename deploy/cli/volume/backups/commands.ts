@@ -12,7 +12,7 @@ import { restore } from "./restore.ts";
 import { listSummaries } from "./summary.ts";
 import { addConfirmOption } from "../../protected-stacks.ts";
 
-const FOR_ONE_VOLUME = ["as", "backup", "cancel", "node"];
+const FOR_ONE_VOLUME = ["as", "at", "backup", "cancel", "node"];
 const NOT_WITH_TRASH = ["all", "at", "backup", "cancel", "from", "node", "schedule", "stack", "test"];
 
 export function addBackupCommands(command: Command, context: Context): void {
@@ -66,10 +66,16 @@ export function addBackupCommands(command: Command, context: Context): void {
     );
 
   const restoring = addConfirmOption(command.command("restore"), context)
-    .description("Restore a volume from a backup, or test the backup")
+    .description("Restore a volume from a backup or snapshot, or test a backup")
     .argument("[volume]")
     .addOption(new Option("--all", "Restore every volume that has a backup").conflicts(FOR_ONE_VOLUME))
     .addOption(new Option("--stack <string>", "Restore the volumes of this stack").conflicts(FOR_ONE_VOLUME))
+    .addOption(
+      new Option(
+        "--at <time>",
+        'Go back to the last snapshot or backup before this time (10m, 03:12, "yesterday 14:00") or to a snapshot ID; stops the tasks meanwhile',
+      ).conflicts(["backup", "cancel", "test"]),
+    )
     .option("--backup <string>", "ID of the backup (default: the newest)")
     .addOption(new Option("--trash <string>", 'ID from "trash ls" to restore instead').conflicts(NOT_WITH_TRASH))
     .option("--from <string>", "Backup destination (default: any)")

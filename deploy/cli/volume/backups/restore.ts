@@ -5,12 +5,14 @@ import { ago, printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { RestoreVolumeResponse } from "../../../../proto/gen/backup-control.ts";
 import { VolumeRestore } from "../../../../proto/gen/backups.ts";
 import { describeBackup, shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
+import { printStateTime } from "../../../../proto/model/volume/time.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import type { OnProgress } from "../../../client/operation.ts";
 import {
   type RestoreProgress,
   type RestoreRequest,
   restoreVolume,
+  restoreVolumeAt,
   restoreVolumes,
 } from "../../../client/operations/volume/restore.ts";
 import { type Context, inform, print } from "../../context.ts";
@@ -18,6 +20,7 @@ import { promptLine } from "../../registry/prompt.ts";
 import { jobPrinter } from "./progress.ts";
 
 export interface RestoreOptions extends Omit<RestoreRequest, "choose" | "volume"> {
+  readonly at?: string;
   readonly all?: boolean;
   readonly stack?: string;
   readonly cancel?: boolean;
@@ -28,13 +31,14 @@ export interface RestoreOptions extends Omit<RestoreRequest, "choose" | "volume"
 export async function restore(context: Context, volume: string | undefined, options: RestoreOptions): Promise<void> {
   if ([volume, options.all, options.stack].filter((each) => each !== undefined && each !== false).length !== 1)
     throw invalid("specify either a volume, --all or --stack");
-  const show = restorePrinter(context);
+  const show = restorePrinter(context, { namesTime: options.at !== undefined });
   if (volume === undefined) return restoreVolumes(context, options, show);
   if (options.cancel === true) return cancel(context, options.as ?? volume);
   if (options.trash !== undefined) {
     const { restoreTrashed } = await import("../../trash.ts");
     return restoreTrashed(context, { ...options, ref: options.trash, as: options.as ?? volume, onlyVolume: true });
   }
+  if (options.at !== undefined) return restoreVolumeAt(context, { ...options, volume, at: options.at }, show);
   const canPrompt = context.stdin.isTTY === true && context.stdout.isTTY === true;
   await restoreVolume(context, { ...options, volume, choose: canPrompt ? prompt(context) : undefined }, show);
 }
@@ -57,16 +61,20 @@ function prompt(context: Context): RestoreRequest["choose"] {
   };
 }
 
-export function restorePrinter(context: Context): OnProgress<RestoreProgress> {
+export function restorePrinter(
+  context: Context,
+  { namesTime = false }: { namesTime?: boolean } = {},
+): OnProgress<RestoreProgress> {
   const showJob = jobPrinter(context);
   return (event) => {
-    if (event.kind === "accepted") announce(context, event);
+    if (event.kind === "accepted") (namesTime ? announceTime : announce)(context, event);
     else if (event.kind === "skipped") print(context, `Skipped volume ${event.volume}: ${event.message}.`);
     else if (event.kind === "failed") inform(context, event.message);
     else if (event.kind === "restored") {
       const { hostname, services, volume } = event.restore;
       const home = services.length === 0 ? "" : ` It is the home of ${services.join(", ")}.`;
       print(context, `Restored volume ${volume} on ${hostname}.${home}`);
+      if (namesTime && event.restore.overwrite) inform(context, 'What it replaced is in "tsswarm trash ls".');
     } else showJob(event);
   };
 }
@@ -78,4 +86,12 @@ function announce(context: Context, { backup, restore: begun }: RestoreVolumeRes
       ? "already in progress"
       : `${printDecimalBytes(backup.sizeBytes)}, created ${ago(backup.createdAtMs, context.now()).toLowerCase()}`;
   print(context, `Restoring volume ${volume} on ${hostname} from backup ${shortBackupId(snapshotId)} (${about}).`);
+}
+
+function announceTime(context: Context, { backup, restore: begun }: RestoreVolumeResponse): void {
+  const { hostname, snapshotId, source, volume } = begun ?? VolumeRestore.create();
+  const atMs = backup?.createdAtMs ?? 0;
+  const from = source === undefined ? `backup ${shortBackupId(snapshotId)}` : `snapshot ${snapshotId}`;
+  const time = `${printStateTime(atMs)} (${ago(atMs, context.now()).toLowerCase()})`;
+  print(context, `Restoring volume ${volume} on ${hostname} from ${from} of ${time}.`);
 }

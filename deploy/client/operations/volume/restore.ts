@@ -1,10 +1,11 @@
-// Restores volumes from their backups, or tests that they can be restored.
+// Restores volumes from their backups or snapshots, or tests that they can be restored.
 
 import { invalid, isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import type { BackupChoices, BackupProgress, RestoreVolumeResponse } from "../../../../proto/gen/backup-control.ts";
 import { VolumeRestore, VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
 import { type RestoreTestRequest, RestoreTestRun } from "../../../../proto/gen/restore-tests.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
+import { parseVolumeTime } from "../../../../proto/model/volume/time.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import { LONG_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
 import { type OnProgress, type OperationClient, reportLabeled } from "../../operation.ts";
@@ -63,6 +64,24 @@ export async function restoreVolume(
   if (settings.detach === true) return;
   const restored = await untilRestored(client, response, onProgress);
   if (stop === true) await untilRestarted(client, restored, onProgress);
+}
+
+/** Restores the nearest snapshot or backup before `at`, which is the text of `--at`. */
+export async function restoreVolumeAt(
+  client: OperationClient,
+  settings: Omit<RestoreRequest, "backup" | "choose"> & { readonly at: string },
+  onProgress: OnProgress<RestoreProgress>,
+): Promise<void> {
+  const { volume, as: target = volume, from: destination = "", node = "", overwrite = false, stop = false } = settings;
+  checkVolumeName(target);
+  const at = parseVolumeTime(settings.at, client.now());
+  const control = await client.control();
+  const request = { volume, at, target, destination, overwrite, stop, nodeRef: await nodeRef(client, node) };
+  const response = await control.restoreVolumeAt(request, { signal: client.signal, timeoutMs: LONG_TIMEOUT_MS });
+  announce(response, onProgress);
+  if (settings.detach === true) return;
+  const restored = await untilRestored(client, response, onProgress);
+  if (restored.stop) await untilRestarted(client, restored, onProgress);
 }
 
 /** Restores a stack's volumes, or every volume. One that fails does not stop the others. */

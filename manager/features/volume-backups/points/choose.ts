@@ -17,7 +17,7 @@ import { ownersOf } from "../../../mechanisms/volumes/backups/users.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import type { BackupDeps } from "../types.ts";
 import { ownBackupsOf } from "./backups.ts";
-import { type Selection, historiesOf, selectedCopy } from "./snapshots.ts";
+import { RESTORABLE_KINDS, type Selection, historiesOf, selectedCopy } from "./snapshots.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -66,7 +66,7 @@ export async function chooseRestorePoint(
   const snapshots = histories
     .filter(({ copy }) => selection.stack === undefined || copy.stack === selection.stack)
     .flatMap(({ copy, snapshots: all }) =>
-      all.filter(({ kind }) => kind !== "kept").map((each) => pointOf(copy, each)),
+      all.filter(({ kind }) => RESTORABLE_KINDS.includes(kind)).map((each) => pointOf(copy, each)),
     );
   if (typeof at === "string") return named(snapshots, { id: at, volume, unreached });
 
@@ -106,7 +106,7 @@ function pointOf(copy: NormalizedVolumeCopy, snapshot: HistorySnapshot): Snapsho
   return {
     kind: "snapshot",
     backup,
-    source: { nodeId, data: { $case: "snapshot", value: { volume, id } } },
+    source: { nodeId, data: { $case: "snapshot", value: { volume, id, stack } } },
     snapshot,
     copy,
   };

@@ -15,7 +15,8 @@ import type { ReadTx } from "../../../persistence/store/tx.ts";
 const RESPONSE_TIMEOUT_MS = 10_000;
 /** A smaller difference between two clocks is left alone, so that a snapshot is always listed with the same time. */
 const SKEW_MS_MIN = 1_000;
-const KINDS: ReadonlySet<string> = new Set(["kept", "release", "replaced", "timed"]);
+export const RESTORABLE_KINDS: readonly string[] = ["release", "replaced", "timed"];
+const KINDS: ReadonlySet<string> = new Set([...RESTORABLE_KINDS, "kept", "received"]);
 const PATH_LENGTH_MAX = 4_095;
 
 export interface CopyHistory {

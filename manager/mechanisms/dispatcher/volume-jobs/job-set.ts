@@ -84,7 +84,7 @@ export class VolumeJobSet {
     };
     const bare = { ...VolumeJobAssignment.create(), job };
     if (nodeId !== this.#session.nodeId || isFinished(stored)) return bare;
-    if (work !== undefined && "destinationId" in work.value) {
+    if (peerNodeId === "" && work !== undefined && "destinationId" in work.value) {
       const repository = view.backupDestinations.get(work.value.destinationId)?.repository;
       return { ...bare, repository: repository && repositoryForRun(repository, view.backupStates.get(stored.ownerId)) };
     }

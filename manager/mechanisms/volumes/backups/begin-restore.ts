@@ -20,6 +20,7 @@ import { noDestinationText } from "./jobs.ts";
 import { whyNotStoppable } from "./restore-stop.ts";
 import { restoreTargetOf } from "./restore-target.ts";
 import { type Replacement, tasksInTheWay, whyNotReplaceable } from "./restores.ts";
+import { currentCopies } from "./source.ts";
 import { ownersOf } from "./users.ts";
 import { SWITCHING, checkVolumeStart } from "../operations/sources.ts";
 import { restoredLabels } from "../../../../proto/model/volume/directory.ts";
@@ -33,6 +34,8 @@ export interface NewRestore {
   readonly seed?: MountedImage;
   /** A snapshot or trash entry to restore instead. `backup` then names only the volume, its stack and its capacity. */
   readonly source?: RestoreSource;
+  /** The backup holds earlier data of the volume's current copy. */
+  readonly keepsHistory?: boolean;
   /** The volume to write. */
   readonly volume: string;
   readonly newId: NewId;
@@ -78,6 +81,7 @@ export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunResto
     node: request.node,
     isSized: options !== undefined || backup.capacityBytes > 0,
     needsRestic: (seed ?? source) === undefined,
+    from: source,
   });
   const tasks = tasksInTheWay(tx, { volume, services, nodeId: node.id });
   const users = [...services, ...tasks.map(({ serviceName }) => serviceName)];
@@ -108,6 +112,8 @@ export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunResto
   if (refusal !== undefined) throw preconditionError(refusal);
   const stack = authorize === undefined ? "" : backup.stack;
   const label = stack === "" ? mount?.volumeStack : stack;
+  const isCurrent = currentCopies(tx, volume).some((copy) => copy.nodeId === node.id && copy.stack === backup.stack);
+  const keepsHistory = request.keepsHistory === true && isCurrent;
   const value = RestoreWork.create({
     snapshotId,
     overwrite,
@@ -116,6 +122,7 @@ export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunResto
     destinationId: destination?.id ?? "",
     seed,
     source,
+    keepsHistory: keepsHistory || undefined,
     options: options ?? {},
     labels: { ...restoredLabels(mount, tx.atMs), ...(label === undefined ? {} : { [STACK_LABEL]: label }) },
   });

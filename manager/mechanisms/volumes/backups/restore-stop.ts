@@ -2,7 +2,7 @@
 // restore ends, there is nothing to put back.
 
 import { hasSucceeded } from "../jobs.ts";
-import { seedOf } from "../../../../proto/model/volume/jobs.ts";
+import { seedOf, snapshotOf } from "../../../../proto/model/volume/jobs.ts";
 import { VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { nodeName } from "../../../../proto/model/node.ts";
@@ -21,7 +21,7 @@ import { groupOf, tasksInTheWay } from "./restores.ts";
 export function tasksToStop(tx: WriteTx): readonly NormalizedTask[] {
   const isClear = (restore: NormalizedVolumeRestore): boolean =>
     restore.error === "" &&
-    !isStagingSeed(tx, restore) &&
+    !isStagingBeside(tx, restore) &&
     unreservedNodes(tx, restore).length === 0 &&
     whyHeldBack(tx, restore) === undefined;
   return tx.volumeRestores
@@ -31,11 +31,11 @@ export function tasksToStop(tx: WriteTx): readonly NormalizedTask[] {
 }
 
 /**
- * Whether the restore is still staging project files. Unlike a backup, those usually replace data that works, so the
- * tasks keep running until the files are ready.
+ * Whether the restore is still staging project files or a snapshot. Unlike a backup, those usually replace data that
+ * works, so the tasks keep running until the files are ready.
  */
-function isStagingSeed(tx: WriteTx, { id }: NormalizedVolumeRestore): boolean {
-  return tx.volumeJobs.byOwner(id).some((job) => seedOf(job) !== undefined && !hasSucceeded(job));
+function isStagingBeside(tx: WriteTx, { id }: NormalizedVolumeRestore): boolean {
+  return tx.volumeJobs.byOwner(id).some((job) => (seedOf(job) ?? snapshotOf(job)) !== undefined && !hasSucceeded(job));
 }
 
 /** Says why the task could not be stopped and started again. */

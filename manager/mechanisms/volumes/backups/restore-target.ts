@@ -5,7 +5,9 @@ import type { LimitKind } from "../../../../proto/base/limit-kinds.ts";
 import { shortList } from "../../../../proto/base/text.ts";
 import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
+import type { RestoreSource } from "../../../../proto/gen/volume-jobs.ts";
 import type { NodeNeeds } from "../../../../proto/gen/volumes.ts";
+import { firstReleaseOfLevel, levelOfVersion } from "../../../../proto/model/levels.ts";
 import { nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { chooseAmong } from "../../placement/choose.ts";
@@ -27,6 +29,8 @@ import { currentCopies } from "./source.ts";
 import { ownersOf } from "./users.ts";
 
 const REASONS_MAX = 3;
+/** An older node would take a restore from another source for one from a backup. */
+const SOURCES_LEVEL = 5;
 
 export interface RestoreTarget {
   readonly kind: "node";
@@ -50,6 +54,8 @@ export interface RestoreRequest {
   readonly isSized: boolean;
   /** False unless the source is a backup. */
   readonly needsRestic?: boolean;
+  /** The source, if it is on a node. */
+  readonly from?: RestoreSource | undefined;
   /** Those of the deployer who requests it. */
   readonly limits?: NodeNeeds | undefined;
   /** The resource limits of a restore test's command. */
@@ -86,9 +92,13 @@ export function placeRestore(tx: ReadTx, request: RestoreRequest): RestorePlacem
   const exempt = (request.source ?? name) === name ? current : [];
   const reasons = loads.map(
     (load) =>
-      whyUnusable(load.node, request) ?? (exempt.includes(load.node.id) ? "" : whyUnfitNow(tx, rule, load)) ?? "",
+      whyUnusable(load.node, request) ??
+      whyCannotRead(tx, load.node, request) ??
+      (exempt.includes(load.node.id) ? "" : whyUnfitNow(tx, rule, load)) ??
+      "",
   );
-  const best = bestOf(tx, rule, { book, fit: loads.filter((_, index) => reasons[index] === "") });
+  const fit = loads.filter((_, index) => reasons[index] === "");
+  const best = bestOf(tx, rule, { book, fit, sourceNodeId: request.from?.nodeId });
   if (best === undefined) {
     const why = shortList(reasons.sort(), REASONS_MAX) || "every node is down";
     return { kind: "waiting", reason: only.length > 0 ? why : `no node can take volume ${name}: ${why}` };
@@ -126,7 +136,7 @@ function inheritedNeeds(tx: ReadTx, { name, node, source = name }: RestoreReques
 function bestOf(
   tx: ReadTx,
   { name, users }: DataRule,
-  { book, fit }: { readonly book: LoadBook; readonly fit: readonly NodeLoad[] },
+  { book, fit, sourceNodeId }: Readonly<{ book: LoadBook; fit: readonly NodeLoad[]; sourceNodeId: string | undefined }>,
 ): NodeLoad | undefined {
   const linked = users.slice(0, 1).flatMap((user) => linkedSlots(tx, user));
   const tasks = users.map((user) => plannedTask(user, ""));
@@ -134,8 +144,9 @@ function bestOf(
     onOneOf(linked.flatMap((other) => nodesOfVolumes(tx, other, name))),
     (load) => whyNoRoom(tx, load, tasks) === undefined,
     ({ node }) => linked.every(({ service }) => unmetNeed(needsOf(tx, service), node) === undefined),
-    ({ node }) => !copyOn(tx, node, name).hasData,
+    ({ node }) => node.id === sourceNodeId || !copyOn(tx, node, name).hasData,
     ({ node }) => !node.description.diskNearlyFull,
+    ({ node }) => node.id === sourceNodeId,
   ];
   const best = narrowed(fit, preferences);
   const user = users.find((each) => needsTask(tx, each));
@@ -156,4 +167,16 @@ function whyUnusable(
   return (
     whyUnsupported(node, needsRestic ? "restic" : undefined) ?? (isSized ? whyUnsupported(node, "btrfs") : undefined)
   );
+}
+
+/** A snapshot is copied with rsync, unless it is restored in its own volume. */
+function whyCannotRead(tx: ReadTx, node: NormalizedNode, { from, name }: RestoreRequest): string | undefined {
+  if (from === undefined) return undefined;
+  const { data, nodeId } = from;
+  const isCopied = data?.$case === "snapshot" && (nodeId !== node.id || data.value.volume !== name);
+  return [node, tx.nodes.get(nodeId) ?? node].flatMap((each) =>
+    levelOfVersion(each.description.engineVersion) < SOURCES_LEVEL
+      ? `node ${nodeName(each)} needs tsswarm ${firstReleaseOfLevel(SOURCES_LEVEL)} for this restore: upgrade it`
+      : (whyUnsupported(each, isCopied ? "rsync" : undefined) ?? []),
+  )[0];
 }

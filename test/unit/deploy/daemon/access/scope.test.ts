@@ -172,6 +172,8 @@ const AIMED: Readonly<Record<string, (names: Names) => object>> = {
   startBackup: volume,
   listBackups: volume,
   restoreVolume: volume,
+  restoreVolumeAt: volume,
+  listVolumeHistory: volume,
   restoreVolumes: ofStack,
   listTrash: ({ stack }) => ({ ref: stack }),
   restoreTrash: ({ stack }) => ({ ref: stack }),
