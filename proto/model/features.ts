@@ -68,7 +68,7 @@ export const STACK_PROJECTS: Feature = {
 export const TRASH: Feature = {
   level: 5,
   what: "the trash",
-  fields: ["TrashItem", "Cluster.spec.trashPeriodMs?", "VolumeJob.work.purge"],
+  fields: ["TrashItem", "Node.trashPressure?", "Cluster.spec.trashPeriodMs?", "VolumeJob.work.purge"],
   otherwise: "refuse",
 };
 
@@ -94,7 +94,12 @@ export const FEATURES: readonly Feature[] = [
   {
     level: 5,
     what: "who removed a volume",
-    fields: ["VolumeJob.remover?", "VolumeJob.work.remove.skipsTrash?"],
+    fields: [
+      "VolumeJob.remover?",
+      "VolumeJob.work.remove.skipsTrash?",
+      "VolumeCopy.markedRemoval?",
+      "VolumeRestore.byDeployer?",
+    ],
     otherwise: "store",
   },
   {

@@ -57,20 +57,18 @@ export async function removeWithVolumes(
   { claim, yes }: Pick<StackRemoval, "claim"> & { readonly yes?: boolean },
 ): Promise<void> {
   const { projectVolumes } = await import("../../client/operations/up/volumes.ts");
-  const { undoAdvice } = await import("../../client/operations/trash/undo-advice.ts");
+  const { removeWithAdvice } = await import("../../client/operations/trash/undo-advice.ts");
   const { name: stack } = project;
   // Invalid files fail here, before anything is removed.
   await projectVolumes(context, project);
   const control = await context.control();
-  await showDeployment(context, async (on) => {
+  const removeAll = async (on: OnProgress<StackEvent>): Promise<void> => {
     await removeStack(context, { name: stack, claim, detach: false, confirm: confirmUnless(context, yes) }, on);
     const { deleted = [], kept = [] } = await projectVolumes(context, project);
     await forEachRef(context, deleted, async (name) => {
       await control.removeStackVolume({ name, stack }, { signal: context.signal });
       print(context, `Removed volume ${name}`);
     });
-    const advice = deleted.length === 0 ? undefined : await undoAdvice(context, stack);
-    if (advice !== undefined) inform(context, advice);
     for (const name of kept)
       warn(
         context,
@@ -79,7 +77,9 @@ export async function removeWithVolumes(
           `volume ${name} stays, because it is a bound directory, external or not used by the file: "tsswarm volume rm --cluster ${name}" removes it`,
         ),
       );
-  });
+  };
+  const advice = await removeWithAdvice(context, stack, () => showDeployment(context, removeAll));
+  if (advice !== undefined) inform(context, advice);
 }
 
 export function wait(context: Context, name: string, quiet = false): Promise<void> {

@@ -4,7 +4,7 @@ import { type Command, Option } from "commander";
 import { isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { RemoveVolumeRequest_Scope as Scope } from "../../../proto/gen/local.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
-import { undoAdvice } from "../../client/operations/trash/undo-advice.ts";
+import { removeWithAdvice } from "../../client/operations/trash/undo-advice.ts";
 import { removeAllCopies } from "../../client/operations/volume/remove.ts";
 import { type Context, inform, print } from "../context.ts";
 import { forEachRef } from "../refs.ts";
@@ -51,8 +51,7 @@ async function checkScopeKnown(context: Context, { local }: RemoveOptions): Prom
 async function remove(context: Context, name: string, options: RemoveOptions): Promise<void> {
   if (options.cluster === true) {
     try {
-      await removeAllCopies(context, name);
-      const advice = await undoAdvice(context, name);
+      const advice = await removeWithAdvice(context, name, () => removeAllCopies(context, name));
       if (advice !== undefined) inform(context, advice);
       return;
     } catch (error) {

@@ -115,6 +115,7 @@ export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(
     host: () => undefined,
     readPaths: () => undefined,
     pathMounts: () => [],
+    trashPressure: omitted,
     drainStart: maskOf<DrainStart>()(["author", "startedAtMs", "earlierAvailability"], {}),
     roleChangeStart: maskOf<RoleChangeStart>()(["author", "startedAtMs", "role"], {}),
     description: nodeDescription,
@@ -171,6 +172,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
     meta,
     needs: () => [],
     fileExport: omitted,
+    markedRemoval: omitted,
     directory: ({ path }) => ({ path, content: "" }),
     disk: maskOf<VolumeDisk>()(
       [

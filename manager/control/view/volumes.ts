@@ -94,7 +94,7 @@ export const backupState: Mask<BackupState> = maskOf<BackupState>()(
 export const volumeRestore: Mask<VolumeRestore> = maskOf<VolumeRestore>()(
   [
     ...(["id", "volume", "nodeId", "hostname", "destinationName", "snapshotId", "overwrite", "services"] as const),
-    ...(["phase", "phaseAtMs", "epoch", "stop", "groupId", "isCancelled", "author"] as const),
+    ...(["phase", "phaseAtMs", "epoch", "stop", "groupId", "isCancelled", "author", "byDeployer"] as const),
   ],
   { meta, error: hiddenText, warnings: () => [], needs: () => [], source: () => undefined },
 );

@@ -32,6 +32,7 @@ const PHRASES: Readonly<Record<string, Readonly<Record<AlertNotification["status
   disk: { firing: "is nearly out of disk space", resolved: "is no longer low on disk space" },
   memory: { firing: "is nearly out of memory", resolved: "is no longer low on memory" },
   "volume-full": { firing: "is nearly full", resolved: "is no longer nearly full" },
+  trash: { firing: "needs the space of its trash", resolved: "no longer needs the space of its trash" },
   "image-outdated": { firing: "has an outdated image", resolved: "is no longer reported as outdated" },
   risk: { firing: "was found", resolved: "is gone or accepted" },
   "update-failed": { firing: "failed to update", resolved: "no longer has a failed update" },

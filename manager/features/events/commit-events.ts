@@ -74,6 +74,7 @@ function isMaintenanceProgress(change: StoreEvent): boolean {
 }
 
 function isCountdown({ action, kind, object, old }: StoreEvent): boolean {
+  if (kind === "trashItem") return action === "update" && old?.isPurging === object.isPurging;
   if (kind !== "expiration" || action !== "update" || old === undefined) return false;
   return old.renewals === object.renewals && expiryStatusOf(old) === expiryStatusOf(object);
 }
@@ -113,6 +114,7 @@ function draftOf(change: StoreEvent, find: Find): Draft {
   if (kind !== "task" || !isReported) changed["changed"] = changedFields(change, isReported ? "spec" : "all").join(" ");
   const state = changed["state.new"];
   if (state === undefined) return draft("update", changed);
+  if (kind === "trashItem") return draft("purge", details);
   // Docker uses the action "update" for all node state changes.
   return draft(kind === "node" ? "update" : String(state), { ...changed, ...details });
 }
@@ -139,6 +141,7 @@ function laterAuthors(changes: readonly StoreEvent[], find: Find): ReadonlyMap<s
   for (const { action, kind, object } of changes) {
     if (action === "remove") continue;
     if (kind === "revision") authors.set(object.serviceId, object.author).set(object.id, object.author);
+    if (kind === "trashItem" && action === "create" && object.author !== "") authors.set(object.id, object.author);
     if (kind === "deployment") authors.set(object.id, object.author);
     if (kind === "deploymentStep") authors.set(object.objectId, find("deployment", object.deploymentId)?.author);
   }

@@ -25,6 +25,7 @@ import { endVolumeRestore, isRestoringVolume } from "../../mechanisms/volumes/ba
 import { removeJobsOf } from "../../mechanisms/volumes/jobs.ts";
 import { beginHold, dropEarlierHold, inheritHomes } from "./restore-hold.ts";
 import { restoreProtection } from "./restore-protection.ts";
+import { restartTrashPeriods } from "./restore-trash.ts";
 import { dropVolumeWork } from "./restore-volumes.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import { suspendRestoredUsers } from "./suspend-users.ts";
@@ -84,6 +85,7 @@ export async function restoreGroup(
   await forgetNodeKeys(draft, request.nodeId);
   await endDeployments(draft);
   await pauseExpiries(draft);
+  await restartTrashPeriods(draft);
   await dropRestoredMaintenance(draft);
   await suspendRestoredUsers(draft);
   await beginNewSeries(draft, random);

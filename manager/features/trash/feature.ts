@@ -1,10 +1,11 @@
-// Registers the passes and calls of the trash.
+// Registers the passes, calls and alert of the trash.
 
 import { TrashRow } from "../../../proto/gen/trash-control.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
 import { paged } from "../../mechanisms/calls/handlers.ts";
-import type { FeatureHandlers, PassBasics } from "../../mechanisms/registration/feature.ts";
+import type { FeatureHandlers, PassBasics, Worker } from "../../mechanisms/registration/feature.ts";
 import type { StagedPasses } from "../../mechanisms/registration/stages.ts";
+import { type AuditDeps, auditPurges } from "./audit.ts";
 import { TrashPeriodPass } from "./period-pass.ts";
 import { VolumePurgePass } from "./purge-pass.ts";
 import { purgeTrash } from "./purge.ts";
@@ -15,6 +16,12 @@ import type { TrashDeps } from "./types.ts";
 export function passes({ newId }: PassBasics): StagedPasses {
   return { expiry: [new TrashPeriodPass()], cleanup: [new VolumePurgePass(newId)] };
 }
+
+export function workers(deps: AuditDeps): readonly Worker[] {
+  return [(signal) => auditPurges(deps, signal)];
+}
+
+export { alerts } from "./alerts.ts";
 
 export function handlers(deps: Omit<TrashDeps, "deployer">): FeatureHandlers {
   const { clock, store } = deps;

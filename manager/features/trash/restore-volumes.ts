@@ -12,6 +12,7 @@ import { type VolumeItem, isVolumeItem, kindOf, restoreFrom } from "../../mechan
 import { type BegunRestore, beginVolumeRestore } from "../../mechanisms/volumes/backups/begin-restore.ts";
 import { hostOf, isHome } from "../../mechanisms/volumes/copies.ts";
 import { currentCopies } from "../../mechanisms/volumes/backups/source.ts";
+import { ownersOf } from "../../mechanisms/volumes/backups/users.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";
 import { type Row, isReachable, roleOf, rowsOf } from "./rows.ts";
 import type { TrashDeps } from "./types.ts";
@@ -59,6 +60,7 @@ export function beginTrashedVolumes(deps: Deps, tx: WriteTx, request: Request): 
     deps.backupAccess?.requireVolume(tx, volume);
     checkVolumeName(volume);
     if (request.overwrite !== true) checkNameFree(tx, row, volume);
+    exemptFromExpiry(tx, row[0].stack, volume);
     const restores = items.map((item) => beginOne(deps, tx, { ...request, item, volume, groupId }));
     for (const replica of storedItems(tx, row).filter((item) => roleOf(item) === Role.REPLICA)) {
       const value = { ...replica.content.value, supersededBy: restores[0]?.restore.id ?? "" };
@@ -68,6 +70,14 @@ export function beginTrashedVolumes(deps: Deps, tx: WriteTx, request: Request): 
     return restores;
   });
   return { restores: begun.map(({ restore }) => restore), warnings: begun.flatMap(({ warnings }) => warnings) };
+}
+
+/** A stack that was created with an expiry deletes its volumes for good, which must not reach one from the trash. */
+function exemptFromExpiry(tx: WriteTx, stack: string, volume: string): void {
+  const stacks = new Set([stack, ...ownersOf(tx, volume).map(({ mount }) => mount.volumeStack ?? "")]);
+  for (const expiry of [...stacks].flatMap((name) => tx.expirations.byStack(name)))
+    if (expiry.sinceMs !== 0 && !expiry.externalVolumes.includes(volume))
+      tx.expirations.update({ ...expiry, externalVolumes: [...expiry.externalVolumes, volume] });
 }
 
 function storedItems(tx: WriteTx, row: Row): readonly VolumeItem[] {

@@ -1,4 +1,4 @@
-// Deletes all copies of a volume, one job at a time. Each node checks the label and its containers again.
+// Moves all copies of a volume to the trash, one job at a time. Each node checks the label and its containers again.
 
 import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -22,6 +22,9 @@ import { REMOVAL_MS, createJob, hasFailed, removeJobsOf } from "../../mechanisms
 import { type VolumeSelection, stackCopies, usersIn } from "../stacks/volumes.ts";
 import { copyChangeOf } from "../../mechanisms/volumes/operations/sources.ts";
 import { blockedError } from "../../operations/blockers.ts";
+import { checkTrashRoom, roleAmong } from "../../mechanisms/trash/items.ts";
+import { requireTrash } from "../../mechanisms/trash/nodes.ts";
+import { expiryOf, skipsTrash } from "../services/ownership/stack-expiry.ts";
 
 /** A removed task's container, or a transfer to a replica, holds the volume for a short time. */
 const FAILURES_MAX = 10;
@@ -34,6 +37,12 @@ interface RemovalDeps {
   readonly random: Random;
 }
 
+interface Removal extends VolumeSelection {
+  readonly removalId: string;
+  /** The copies at its start. */
+  readonly before: readonly NormalizedVolumeCopy[];
+}
+
 export async function removeStackVolume(
   deps: RemovalDeps,
   selection: VolumeSelection,
@@ -44,9 +53,10 @@ export async function removeStackVolume(
   checkVolumeName(name);
   const isLeft = (): boolean => stackCopies(store.view(), selection).length > 0;
   if (!isLeft()) throw notFound(`get ${name}: no such volume`);
+  const removal = { ...selection, removalId: newId(deps.random), before: stackCopies(store.view(), selection) };
   for (let failures = 0; isLeft();) {
     const error = await withDeadline({ clock, ms: REMOVAL_MS, what: "the removal", parent: signal }, (limited) =>
-      removeNextCopy(deps, selection, limited),
+      removeNextCopy(deps, removal, limited),
     ).catch((cause: unknown) => {
       if (!isSwarmError(cause, "DeadlineExceeded")) throw cause;
       throw preconditionError(
@@ -64,7 +74,7 @@ export async function removeStackVolume(
 /** Returns the node's error, or undefined once it has reported that the copy is gone. */
 async function removeNextCopy(
   { random, store }: RemovalDeps,
-  selection: VolumeSelection,
+  selection: Removal,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const id = newId(random);
@@ -75,12 +85,25 @@ async function removeNextCopy(
     if (next === undefined) return undefined;
     const { createdAtMs, name, nodeId, stack = "" } = next;
     checkRemovable(tx, selection, copies);
+    const isDeployer = selection.ownedIn !== undefined;
+    const isExempt = (each: NormalizedVolumeCopy): boolean => skipsTrash(expiryOf(tx, each.stack ?? ""), each);
+    for (const each of isDeployer ? copies : []) if (!isExempt(each)) requireTrash(tx, each);
+    if (!isExempt(next)) checkTrashRoom(tx, stack);
     createJob(tx, {
       id,
       ownerId: id,
       nodeId,
       volume: name,
-      work: { $case: "remove", value: { stack, createdAtMs, waits: false } },
+      remover: {
+        author: tx.author,
+        isDeployer,
+        removalId: selection.removalId,
+        role: roleAmong(selection.before, next),
+      },
+      work: {
+        $case: "remove",
+        value: { stack, createdAtMs, waits: false, ...(isExempt(next) && { skipsTrash: true }) },
+      },
     });
     return next;
   });

@@ -56,6 +56,7 @@ import { failOrphanedJobs, jobReports } from "./volume-jobs/job-writes.ts";
 import { neededVolumes, reportVolumes } from "./volume-reports.ts";
 import { MemoryPressure } from "./memory-pressure.ts";
 import { reportHostPaths } from "./host-path-reports.ts";
+import { reportTrash } from "./trash-reports.ts";
 
 const WINDOW_MS = 100;
 /** Number of batches that go immediately after an idle period. */
@@ -146,7 +147,8 @@ export class Dispatcher {
       },
       reportVolumes: (request, { caller }) =>
         reportVolumes(store, request, () => this.#sessions.current(caller, request.sessionId).nodeId),
-      reportTrash: () => Promise.resolve({ stored: false }),
+      reportTrash: (request, { caller }) =>
+        reportTrash(store, request, () => this.#sessions.current(caller, request.sessionId).nodeId),
       reportHostPaths: (request, { caller }) =>
         reportHostPaths(store, request, () => this.#sessions.current(caller, request.sessionId).nodeId),
       neededVolumes: ({ names }, { caller }) =>

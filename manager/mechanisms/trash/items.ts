@@ -3,7 +3,14 @@
 import { exhausted } from "../../../proto/base/errors.ts";
 import { type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { TrashItem } from "../../../proto/gen/trash.ts";
-import { type TrashedVolume, TrashedVolume_Cause as Cause } from "../../../proto/gen/trashed-volumes.ts";
+import {
+  Remover_Role as Role,
+  type TrashedVolume,
+  TrashedVolume_Cause as Cause,
+} from "../../../proto/gen/trashed-volumes.ts";
+import { currentAmong } from "../../../proto/model/volume/current.ts";
+import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { isVolumeReplica } from "../../../proto/model/volume/replica-health.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
 import type { NormalizedTrashItem, TrashKind } from "../../../proto/model/trash.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
@@ -22,6 +29,18 @@ export function isVolumeItem(item: NormalizedTrashItem): item is VolumeItem {
 export function kindOf({ content }: NormalizedTrashItem): TrashKind {
   if (content?.$case !== "volume") return content?.$case === "backups" ? "backups" : "stack";
   return content.value.cause === Cause.REPLACED ? "replaced" : "volume";
+}
+
+/**
+ * `copies` are from before the first was removed. A replica may be purged early, so one that holds more than an earlier
+ * state of its home counts as stale.
+ */
+export function roleAmong(copies: readonly NormalizedVolumeCopy[], copy: NormalizedVolumeCopy): Role {
+  const { disk, id, name } = copy;
+  const current = currentAmong(copies.filter((each) => each.name === name));
+  if (!isVolumeReplica(copy)) return current.some((each) => each.id === id) ? Role.CURRENT : Role.STALE;
+  const hasMore = disk?.kept === undefined || Object.keys(disk.kept.ids).length > 0 || disk.diverged;
+  return hasMore ? Role.STALE : Role.REPLICA;
 }
 
 export function newestFirst<Item extends NormalizedTrashItem>(items: readonly Item[]): readonly Item[] {

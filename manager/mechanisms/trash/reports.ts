@@ -12,9 +12,11 @@ import { withMeta } from "../../../proto/model/service/stack.ts";
 import { isVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";
 import { type VolumeItem, isVolumeItem } from "./items.ts";
+import { relievePressure } from "./pressure.ts";
 
 const PAGE_MAX = 100;
-const CHANGES_MAX = 200;
+/** It leaves room for the writes of `relievePressure`. */
+const CHANGES_MAX = 120;
 /** Further entries stay on the node, and are recorded by a later report, once there is room. */
 const NODE_ITEMS_MAX = 5_000;
 const TEXT_LENGTH_MAX = 255;
@@ -51,6 +53,7 @@ export function storeTrashReport(tx: WriteTx, nodeId: string, request: ReportTra
       room -= 1;
     } else tx.trashItems.update(item);
   }
+  if (through === "") relievePressure(tx, nodeId, request.excessBytes);
   return "stored";
 }
 

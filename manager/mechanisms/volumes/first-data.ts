@@ -1,4 +1,4 @@
-// Deletes the anonymous volumes of a service that never worked and whose creation is undone, because the next service
+// Removes the anonymous volumes of a service that never worked and whose creation is undone, because the next service
 // of that name would continue with them, such as a database that was initialized with the wrong password. Named volumes
 // stay: the user may have put data there.
 
@@ -54,7 +54,7 @@ export function discardFirstData(tx: WriteTx, service: NormalizedService, sinceM
     if (count > COPIES_MAX) return;
     putCopies(
       tx,
-      copies.map((copy) => ({ ...copy, expiryId: id, stale: true, homeOf: [] })),
+      copies.map((copy) => ({ ...copy, expiryId: id, markedRemoval: undefined, stale: true, homeOf: [] })),
     );
   }
 }

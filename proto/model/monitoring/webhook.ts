@@ -32,6 +32,7 @@ export const ALERT_EVENTS = [
   "maintenance-failed",
   "memory",
   "volume-full",
+  "trash",
   "image-outdated",
   "risk",
 ] as const;

@@ -93,11 +93,12 @@ export async function runCommand(words: readonly string[], stage: CommandSetup =
   return { out: bufferedText(stdout), err: bufferedText(stderr), code };
 }
 
-/** Every deploy asks for the stack's stored variables and settings, which few tests are about. */
+/** Every deploy asks for the stack's stored variables and settings, and a removal for the trash, which few tests are about. */
 function withoutStoredSettings(control: NonNullable<CommandSetup["control"]>): typeof control {
   return {
     ...control,
     getStackVariables: control.getStackVariables ?? (() => Promise.resolve({ revision: "", isDeployed: false })),
+    listTrash: control.listTrash ?? (() => Readable.from([{ rows: [] }])),
     getStackVersions: control.getStackVersions ?? (() => Promise.resolve(StackVersionsResponse.create())),
   };
 }

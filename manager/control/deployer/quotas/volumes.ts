@@ -13,6 +13,7 @@ import type { NewRestore } from "../../../mechanisms/volumes/backups/begin-resto
 import type { Review } from "../review.ts";
 import type { SpecChange } from "../service-change.ts";
 import { currentSpecs, requestedSpecs } from "./specs.ts";
+import { returningDemands, trashBytes } from "./trash.ts";
 import { type Demand, demandsOf, ownCopies, volumeBytes } from "./volume-usage.ts";
 
 export function checkVolumeQuota(review: Review, changes: readonly SpecChange[]): void {
@@ -44,7 +45,7 @@ export function checkVolumeQuota(review: Review, changes: readonly SpecChange[])
  */
 export function restoreOptions(
   review: Review,
-  { backup, node, volume }: NewRestore,
+  { backup, node, overwrite = false, source, volume }: NewRestore,
   mount: Mount | undefined,
 ): Mount["volumeOptions"] | undefined {
   const { view } = review;
@@ -55,7 +56,9 @@ export function restoreOptions(
   const replicas =
     sized?.replicas ?? Math.max(1, ...view.volumes.byName(volume).map(({ disk }) => disk?.replicas ?? 1));
   const nodeIds = (node === undefined ? view.nodes.all() : [node]).map(({ id }) => id);
-  checkTotal(review, [{ name: volume, capacityBytes, replicas, nodeIds, count: 1 }]);
+  // A volume that returns to its own snapshot keeps the replaced data within itself.
+  const fillsTrash = overwrite && (source?.data?.$case !== "snapshot" || source.data.value.volume !== volume);
+  checkTotal(review, [{ name: volume, capacityBytes, replicas, nodeIds, count: 1 }], { fillsTrash });
   review.finish(`restore volume ${volume}`);
   return { ...mount?.volumeOptions, size: sizeOption(capacityBytes), replicas: String(replicas) };
 }
@@ -73,14 +76,23 @@ function whyUncountable({ mode }: NormalizedServiceSpec, mount: Mount, mayBePlai
 }
 
 export function volumeTotal(review: Review, requested: readonly Demand[] = []): number {
-  return volumeBytes(review, [...currentSpecs(review).flatMap((spec) => demandsOf(review.view, spec)), ...requested]);
+  const current = currentSpecs(review).flatMap((spec) => demandsOf(review.view, spec));
+  return volumeBytes(review, [...current, ...returningDemands(review), ...requested]) + trashBytes(review);
 }
 
-function checkTotal(review: Review, requested: readonly Demand[]): void {
+/**
+ * `fillsTrash` is for an overwrite. It may take the total over the limit, so that a user at their limit can still repair
+ * their data, but it is rejected from then on.
+ */
+function checkTotal(review: Review, requested: readonly Demand[], { fillsTrash = false } = {}): void {
   const { volumeBytes: limit = Infinity } = review.user.spec.limits;
-  const total = volumeTotal(review, requested);
-  if (total > limit && total > volumeTotal(review))
-    review.reject(
-      `volume size: all copies of the user's volumes would total ${printBytes(total)}, and the limit is ${printBytes(limit)}: remove unused volumes with "tsswarm volume rm", or ask an admin to raise --limit-volume-size`,
-    );
+  const [total, trashed] = [volumeTotal(review, requested), trashBytes(review)];
+  if (total <= limit || (total <= volumeTotal(review) && !(fillsTrash && trashed > 0))) return;
+  const advice =
+    trashed === 0
+      ? 'remove unused volumes with "tsswarm volume rm" and have an admin purge the trash, or ask one to raise --limit-volume-size'
+      : `${printBytes(trashed)} of that is in the trash (see "tsswarm trash ls"): restore what you need, wait until it expires, or ask an admin to purge it or to raise --limit-volume-size`;
+  review.reject(
+    `volume size: all copies of the user's volumes would total ${printBytes(total)}, and the limit is ${printBytes(limit)}: ${advice}`,
+  );
 }

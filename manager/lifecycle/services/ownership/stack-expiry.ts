@@ -93,6 +93,15 @@ export function isRestoredAside(view: ReadTx, { name, restoredFrom }: Normalized
   return restoredFrom !== undefined && !view.volumes.byName(name).some(isHome);
 }
 
+/** Whether the copy was created by a stack that has had its expiry from the start, and so is deleted for good. */
+export function skipsTrash(
+  expiry: NormalizedExpiry | undefined,
+  { createdAtMs = 0, name }: NormalizedVolumeCopy,
+): boolean {
+  if (expiry === undefined || expiry.sinceMs === 0) return false;
+  return createdAtMs >= expiry.sinceMs && !expiry.externalVolumes.includes(name);
+}
+
 function isBeingForced({ deploymentId, lifetimeBeforeMs, sinceMs }: NormalizedExpiry): boolean {
   return deploymentId !== "" && sinceMs === 0 && lifetimeBeforeMs === undefined;
 }

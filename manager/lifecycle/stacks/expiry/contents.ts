@@ -5,7 +5,8 @@ import { tagOfImage } from "../../../../proto/model/image/reference.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import type { NormalizedExpiry } from "../../../../proto/model/service/expiry.ts";
 import { isTemplate } from "../../../../proto/model/task/template.ts";
-import { isRestoredAside } from "../../services/ownership/stack-expiry.ts";
+import { roleAmong } from "../../../mechanisms/trash/items.ts";
+import { isRestoredAside, skipsTrash } from "../../services/ownership/stack-expiry.ts";
 import { imageNeeds } from "../../../persistence/store/image-needs.ts";
 import { isOnDownNode } from "../../../persistence/store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
@@ -39,10 +40,17 @@ export function awaitsVolumeWork(tx: ReadTx, expiry: NormalizedExpiry): boolean 
 export function markVolumes(turn: Turn, expiry: NormalizedExpiry): void {
   const { tx } = turn;
   const mark = { expiryId: expiry.id, stale: true, homeOf: [], activation: undefined, inConflict: false };
-  for (const copy of ownCopies(tx, expiry))
+  const copies = ownCopies(tx, expiry);
+  for (const copy of copies)
     if (!isChanging(tx, copy.name))
       write(turn, () => {
-        tx.volumes.update({ ...copy, ...mark });
+        const remover = {
+          author: expiry.author,
+          isDeployer: expiry.byDeployer,
+          removalId: expiry.id,
+          role: roleAmong(copies, copy),
+        };
+        tx.volumes.update({ ...copy, ...mark, markedRemoval: { remover, skipsTrash: skipsTrash(expiry, copy) } });
         endBackupSeries(tx, copy);
       });
 }

@@ -11,6 +11,7 @@ import { type NewId, type Pass, type Run, type StepResult, visit } from "../../.
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import { isOnDownNode } from "../../../persistence/store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
+import { lacksTrash } from "../../../mechanisms/trash/nodes.ts";
 import { isHome } from "../../../mechanisms/volumes/copies.ts";
 import { awaitsFirstReport } from "../../../mechanisms/volumes/first-data.ts";
 import { createJob, hasFailed, hasSucceeded, isFinished } from "../../../mechanisms/volumes/jobs.ts";
@@ -84,11 +85,17 @@ export class DeletionPass implements Pass {
       const createdAtMs = awaitsFirstReport(copy) ? UNREPORTED_AT_MS : copy.createdAtMs;
       const mayYetCreate =
         awaitsFirstReport(copy) && tx.tasks.byService(ownerId).some((task) => task.nodeId === nodeId);
-      const isWaiting = isOnDownNode(tx, copy) || (holdsReplicas && isVolumeReplica(copy)) || mayYetCreate;
+      const { remover, skipsTrash } = copy.markedRemoval ?? {};
+      const awaitsUpgrade = remover?.isDeployer === true && skipsTrash !== true && lacksTrash(tx, nodeId);
+      const isWaiting =
+        isOnDownNode(tx, copy) || awaitsUpgrade || (holdsReplicas && isVolumeReplica(copy)) || mayYetCreate;
       if (isWaiting || jobs.some((job) => job.nodeId === nodeId)) continue;
       if (!tx.fits(limit, [copy])) return "full";
-      const work = { $case: "remove", value: { stack, createdAtMs, waits: true } } as const;
-      createJob(tx, { id: this.#newId(), ownerId, volume: name, nodeId, work });
+      const work = {
+        $case: "remove",
+        value: { stack, createdAtMs, waits: true, ...(skipsTrash === true && { skipsTrash }) },
+      } as const;
+      createJob(tx, { id: this.#newId(), ownerId, volume: name, nodeId, remover, work });
     }
     return copies.length + jobs.length;
   }

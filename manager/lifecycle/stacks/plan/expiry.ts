@@ -11,6 +11,7 @@ import { LIFETIME_MS, type NormalizedExpiry } from "../../../../proto/model/serv
 import { STACK_LABEL, withMeta } from "../../../../proto/model/service/stack.ts";
 import { isOnHost } from "../../../../proto/model/volume/host-path.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
+import { isVolumeItem, restoreFrom } from "../../../mechanisms/trash/items.ts";
 import { checkNumber } from "../../../mechanisms/validation/fields.ts";
 import {
   type Requester,
@@ -65,7 +66,14 @@ function firstExpiry(view: ReadTx, { id, options, stack }: Deploy, now: UnixMs):
       ? !copy.shared && !isOnHost(copy) && copy.hasData && copy.name.startsWith(`${stack}_`)
       : copy.stack === stack;
   const copies = view.volumes.all().filter((copy) => copy.expiryId === undefined && mayBeOwn(copy));
-  const externalVolumes = copies.filter((copy) => isRestoredAside(view, copy)).map(({ name }) => name);
+  // What comes from the trash must not leave again through a stack that has none.
+  const returning = view.trashItems
+    .byStack(stack)
+    .flatMap((item) => (isVolumeItem(item) && restoreFrom(view, item)?.volume) || []);
+  const externalVolumes = [
+    ...copies.filter((copy) => isRestoredAside(view, copy)).map(({ name }) => name),
+    ...returning,
+  ];
   const volume = copies.find(({ name }) => !externalVolumes.includes(name));
   const found = hasServices(view, stack) ? "exists" : volume && `still has volume ${volume.name}`;
   if (found !== undefined && options.forceExpiry !== true)

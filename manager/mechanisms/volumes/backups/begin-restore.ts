@@ -15,6 +15,9 @@ import { isFromTrash, restoreSourceFlag } from "../../../../proto/model/volume/r
 import { sizedOptionsOf } from "../../../../proto/model/volume/sized.ts";
 import type { NewId } from "../../passes/pass.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
+import { checkTrashRoom } from "../../trash/items.ts";
+import { requireTrash } from "../../trash/nodes.ts";
+import { copyOn } from "../copies.ts";
 import { createJob } from "../jobs.ts";
 import { noDestinationText } from "./jobs.ts";
 import { whyNotStoppable } from "./restore-stop.ts";
@@ -86,6 +89,9 @@ export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunResto
   const tasks = tasksInTheWay(tx, { volume, services, nodeId: node.id });
   const users = [...services, ...tasks.map(({ serviceName }) => serviceName)];
   authorize?.(tx, { volume, services: users, nodeId: node.id, stack: backup.stack });
+  const replaced = copyOn(tx, node, volume);
+  if (overwrite && replaced.hasData) checkTrashRoom(tx, replaced.stack ?? "");
+  if (overwrite && authorize !== undefined) requireTrash(tx, replaced);
   const id = newId();
   const restore = withMeta(
     VolumeRestore.create({
@@ -102,6 +108,7 @@ export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunResto
       needs,
       source,
       author: tx.author,
+      ...(authorize !== undefined && { byDeployer: true }),
       phaseAtMs: tx.atMs,
     }),
   );

@@ -3,6 +3,7 @@
 
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
+import { Remover } from "../../../../proto/gen/trashed-volumes.ts";
 import type { ActivateWork } from "../../../../proto/gen/volume-jobs.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import type { NormalizedVolumeRestore } from "../../../../proto/model/volume/objects.ts";
@@ -77,8 +78,9 @@ export function install(tx: WriteTx, installation: Installation): VolumeRestoreS
 }
 
 function assign(tx: WriteTx, { newId, restore }: Installation, value: ActivateWork): void {
-  const { id: ownerId, nodeId, volume } = restore;
-  createJob(tx, { id: newId(), ownerId, volume, nodeId, work: { $case: "activate", value } });
+  const { author = "", byDeployer: isDeployer = false, id: ownerId, nodeId, volume } = restore;
+  const remover = Remover.create({ author, isDeployer });
+  createJob(tx, { id: newId(), ownerId, volume, nodeId, remover, work: { $case: "activate", value } });
 }
 
 /** Gives the restore up if there is a reason to. It then stays pending until the node confirms that. */

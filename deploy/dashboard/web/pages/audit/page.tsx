@@ -33,6 +33,7 @@ const ACTIONS = [
   "expiry",
   "volume-rm",
   "backup-rm",
+  "purge",
   "risk-accept",
   "risk-unaccept",
   "list",
