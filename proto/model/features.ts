@@ -141,6 +141,13 @@ export const FEATURES: readonly Feature[] = [
     fields: ["BackupState.endedSchedules", "BackupState.schedules.sinceMs?"],
     otherwise: "store",
   },
+  // An older manager drops them, and its retention has no trash in any case.
+  {
+    level: 5,
+    what: "the trash of a lowered retention",
+    fields: ["BackupState.shortenedAtMs?", "BackupState.restoredIds"],
+    otherwise: "store",
+  },
   // An older manager drops it, and the node reports it again in its next session.
   {
     level: 5,

@@ -110,7 +110,10 @@ test("a corrupt or lost directory is found despite the cache, and a corrupt inde
 test("space is freed on a disk without a free byte", async (t) => {
   const { fetch, repositories, repository, store } = await open(t, smallDisk(t));
   const [old, kept] = [await store(), await store()];
-  await assert.rejects(store(randomBytes(2 * DATA_BYTES)), /it is full.*destination rm-backup.*destination prune/);
+  await assert.rejects(
+    store(randomBytes(2 * DATA_BYTES)),
+    /it is full.*destination rm-backup.*trash purge.*destination prune/,
+  );
   assert.throws(() => writeFileSync(join(repository.url, "other"), Buffer.alloc(3 * DATA_BYTES)), /ENOSPC/);
   await repositories.forget(repository, [old], t.signal);
   await repositories.prune(repository, "routine", t.signal);

@@ -57,7 +57,7 @@ const RULES: readonly Rule[] = [
       /(?:Save\(<|\/repository\/|PutObject|sftp).*(?:no space left|quota|storage cap|minimum free|insufficient storage)/i,
     code: "ResourceExhausted",
     cause: "full",
-    text: "it is full; remove backups with 'tsswarm volume destination rm-backup', and free their space with 'tsswarm volume destination prune'",
+    text: "it is full; remove backups with 'tsswarm volume destination rm-backup', and free their space with 'tsswarm trash purge' and 'tsswarm volume destination prune'",
   },
   {
     pattern:

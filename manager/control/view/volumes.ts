@@ -71,6 +71,8 @@ export const backupState: Mask<BackupState> = maskOf<BackupState>()(
       "runs",
       "failures",
       "endedSilently",
+      "shortenedAtMs",
+      "restoredIds",
     ] as const),
     ...(["origin", "needsListing", "legacyScheduleIds", "endedAtMs", "isNeglected", "isErrorPrivate"] as const),
   ],

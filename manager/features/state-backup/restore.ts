@@ -35,6 +35,7 @@ import { awaitPerNodeCopies } from "./lost-copies.ts";
 import { pauseExpiries } from "./pause-expiries.ts";
 import { migrateState } from "../../lifecycle/migrations/run.ts";
 import type { RestoreGroupRequest } from "./request.ts";
+import { backupsItems } from "../../mechanisms/trash/backups.ts";
 
 /** Throws InvalidArgument for an invalid or incomplete backup, or an invalid signing request. */
 export async function restoreGroup(
@@ -135,9 +136,10 @@ async function endDeployments(draft: Store): Promise<void> {
 
 /**
  * Puts the existing backups out of retention's reach. They may be the only copy of the volumes, and the cluster that
- * made them may still be running.
+ * made them may still be running. For the same reasons, those in the trash leave it.
  */
 async function beginNewSeries(draft: Store, random: Random): Promise<void> {
+  for (const { id } of backupsItems(draft.view())) await draft.update((tx) => tx.trashItems.remove(id));
   for (const destination of draft.view().backupDestinations.all()) {
     const repository = destination.repository && { ...destination.repository, series: newId(random) };
     await draft.update((tx) => tx.backupDestinations.update({ ...destination, repository }));

@@ -1,5 +1,6 @@
-// Does the leader's own work on backup destinations: it backs up the cluster's state, applies retention, prunes and
-// checks. The work to do is in the store, or follows from the next failed backup, so a new leader repeats it.
+// Does the leader's own work on backup destinations: it backs up the cluster's state, applies retention, purges,
+// prunes and checks. The work to do is in the store, or follows from the next failed backup, so a new leader repeats
+// it.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
@@ -19,6 +20,8 @@ import { WorkerLoop } from "../../persistence/store/worker-loop.ts";
 import { whyLocked } from "../../mechanisms/volumes/backups/jobs.ts";
 import { failed, isRunning, succeeded } from "../../mechanisms/volumes/backups/runs.ts";
 import { repositoryForRun } from "../../mechanisms/volumes/backups/series.ts";
+import { purgeBackups, purgingBackups } from "../volume-backups/repository/purge.ts";
+import { orphanedBackupsItems } from "../volume-backups/repository/trash.ts";
 
 export interface BackupWorkerOptions extends StateBackupDeps {
   readonly store: Store;
@@ -28,6 +31,8 @@ export interface BackupWorkerOptions extends StateBackupDeps {
 
 /** Pause after a failed commit or check. */
 const RETRY_MS = 30_000;
+/** Pause after a failed purge. Each attempt may prune, for which backups wait. */
+const PURGE_RETRY_MS = 600_000;
 /** How long housekeeping may wait for restores and locks before that is reported. */
 const WAIT_MS = 6 * 3_600_000;
 /** How often a check that is due, but has to wait, is considered again. */
@@ -51,7 +56,7 @@ export class BackupWorker {
   /** Runs until the signal aborts. */
   run(signal: AbortSignal): Promise<void> {
     return this.#loop.run(signal, {
-      kinds: ["backupState", "backupDestination"],
+      kinds: ["backupState", "backupDestination", "trashItem"],
       onCommit: (events) => events.forEach((event) => this.#observe(event)),
       step: () => this.#startDue(),
     });
@@ -62,8 +67,21 @@ export class BackupWorker {
     const destinations = store.view().backupDestinations.all();
     const usable = destinations.filter((each) => whyLocked(each) === undefined);
     for (const destination of usable) this.#startWork(destination);
+    if (orphanedBackupsItems(store.view()).length > 0)
+      this.#loop.start("orphans", (signal) => this.#dropOrphans(signal));
     const untilCheckMs = Math.min(...usable.map((each) => this.#checkDueAtMs(each))) - clock.now();
     if (usable.length > 0) this.#loop.wakeWithin(untilCheckMs > 0 ? Math.min(untilCheckMs, WAIT_MS) : TICK_MS);
+  }
+
+  async #dropOrphans(signal: AbortSignal): Promise<void> {
+    const { clock, store } = this.#options;
+    for (const { id } of orphanedBackupsItems(store.view())) {
+      const failure = await outcomeOf(
+        store.update((tx) => tx.trashItems.get(id) && tx.trashItems.remove(id)),
+        signal,
+      );
+      if (failure instanceof SwarmError) return clock.sleep(RETRY_MS, signal);
+    }
   }
 
   #observe({ action, kind, object }: StoreEvent): void {
@@ -109,6 +127,10 @@ export class BackupWorker {
       start("cleanup", async (work) => {
         const { failure } = await cleanUp(work, full.delete(id) ? "full" : "backup");
         if (repositoryTroubleOf(failure) === "damaged") this.#note(work, "damaged");
+      });
+    if (purgingBackups(store.view(), id).length > 0)
+      start("purge", async (work) => {
+        if (!(await purgeBackups(work))) await clock.sleep(PURGE_RETRY_MS, work.signal);
       });
     const isDue = clock.now() >= this.#checkDueAtMs(destination) && whyNeeded(store.view(), destination) === undefined;
     const wasInterrupted = destination.repository?.damage?.isPartial === true && destination.checkError === undefined;

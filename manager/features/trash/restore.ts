@@ -9,6 +9,7 @@ import { kindOf } from "../../mechanisms/trash/items.ts";
 import { beginTrashedVolumes, newestPerVolume } from "./restore-volumes.ts";
 import { type Row, describeRow, rowsMatching, rowsOf } from "./rows.ts";
 import type { TrashDeps } from "./types.ts";
+import { restoreBackups } from "../volume-backups/repository/trash.ts";
 
 export async function restoreTrash(
   deps: TrashDeps,
@@ -33,7 +34,10 @@ function begin(
   switch (item?.content?.$case) {
     case "volume":
       return deps.store.update((tx) => beginTrashedVolumes(deps, tx, request));
-    case "backups":
+    case "backups": {
+      const itemIds = request.rows.flat().map(({ id }) => id);
+      return deps.store.update((tx) => restoreBackups(tx, { ...request, itemIds })).then(() => ({}));
+    }
     case "deployed":
     case undefined:
       throw preconditionError(`this manager cannot restore ${request.ref}`);

@@ -11,6 +11,7 @@ import { type NormalizedTrashItem, shortTrashId, trashPeriodOf } from "../../../
 import { type VolumeItem, isVolumeItem, kindOf, newestFirst } from "../../mechanisms/trash/items.ts";
 import { hostOf } from "../../mechanisms/volumes/copies.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
+import { isBackupsItem } from "../../mechanisms/trash/backups.ts";
 
 /** One item, or the copies of a volume that one command removed. The first, a current copy if any, gives it its ID. */
 export type Row = readonly [NormalizedTrashItem, ...NormalizedTrashItem[]];
@@ -72,6 +73,6 @@ export function describeRow(view: ReadTx, row: Row): TrashRow {
     nodes: hosts(volumes),
     unreachableNodes: hosts(volumes.filter((item) => !isReachable(view, item))),
     itemIds: row.map((item) => item.id),
-    error: errors.find((error) => error !== "") ?? "",
+    error: errors.find((error) => error !== "") ?? (isBackupsItem(first) ? first.content.value.error : ""),
   };
 }

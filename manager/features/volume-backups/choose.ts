@@ -10,6 +10,8 @@ import { currentCopies } from "../../mechanisms/volumes/backups/source.ts";
 import { isMadeFrom, isRestored, originOf, isLater } from "../../mechanisms/volumes/origin.ts";
 import { findBackups } from "./list.ts";
 import type { BackupDeps } from "./types.ts";
+import { isBackupsItem } from "../../mechanisms/trash/backups.ts";
+import { checkNotTrashed } from "./repository/trash.ts";
 
 const CHOICES_MAX = 9;
 
@@ -31,11 +33,20 @@ export type BackupChoice = ChosenBackup | { readonly kind: "ambiguous"; readonly
 export async function chooseBackup(deps: BackupDeps, query: BackupQuery, signal: AbortSignal): Promise<BackupChoice> {
   const { backupRef, destination, volume } = query;
   const { backups, errors } = await findBackups(deps, { volume, destination }, signal);
+  const view = deps.store.view();
+  if (backupRef !== "" && !backups.some(({ id }) => id.startsWith(backupRef))) {
+    const stackOf = deps.backupAccess?.stacksOf(view);
+    const items = view.trashItems.byName(volume).filter(isBackupsItem);
+    checkNotTrashed(
+      items.filter(({ stack }) => stackOf === undefined || stackOf(volume, stack) === stack),
+      backupRef,
+    );
+  }
   const [error] = errors;
   // The newest backup may be in the destination that cannot be read.
   if (error !== undefined && (backupRef === "" || backups.length === 0))
     throw preconditionError(backups.length === 0 ? error : `${error}; choose another with --from`);
-  return backupRef === "" ? newestBackup(deps.store.view(), backups, query) : named(backups, query);
+  return backupRef === "" ? newestBackup(view, backups, query) : named(backups, query);
 }
 
 /** For a caller who cannot be asked. Throws FailedPrecondition with the choices. */

@@ -17,6 +17,11 @@ import type { ReadTx } from "../../persistence/store/tx.ts";
 import { listedSeries, parseSeriesTag } from "../../mechanisms/volumes/backups/series.ts";
 import { findDestinations, repositoriesOf, repositoryOf } from "../../mechanisms/volumes/backups/find-destination.ts";
 import type { BackupDeps } from "./types.ts";
+import { trashedBackupIds } from "../../mechanisms/trash/backups.ts";
+import { shortBackupId } from "../../../proto/model/volume/backup-health.ts";
+
+/** No schedule will remove a backup that is in the trash, or was restored from it. */
+const UNSCHEDULED: Partial<ListedBackup> = { schedules: [], isManual: true };
 
 export function* listBackupStates(view: ReadTx, request: ListBackupsRequest): Generator<ListBackupStatesResponse> {
   const { destination, volume } = request;
@@ -41,6 +46,8 @@ export async function* listBackups(
 
 interface BackupQuery extends ListBackupsRequest {
   readonly selects?: (backup: StoredBackup) => boolean;
+  /** Which of those in the trash to return: none by default, or "last" for those of a volume that has no others. */
+  readonly trashed?: "all" | "last";
 }
 
 /** Returns the backups that the caller may see. A destination that cannot be read does not hide the others. */
@@ -71,14 +78,21 @@ export async function findBackups(
 async function read(
   deps: Omit<BackupDeps, "termState">,
   destination: NormalizedBackupDestination,
-  { selects = () => true, signal, volume }: BackupQuery & { readonly signal: AbortSignal },
+  { selects = () => true, signal, trashed, volume }: BackupQuery & { readonly signal: AbortSignal },
 ): Promise<ListBackupsResponse> {
   const { name } = destination;
   try {
     const repository = repositoryOf(destination);
     const { backups, isTruncated } = await repositoriesOf(deps).list(repository, volume, signal);
+    const view = deps.store.view();
+    const inTrash = trashedBackupIds(view, destination.id);
+    const covered = new Set(backups.filter(({ id }) => !inTrash.has(id)).map((each) => each.volume));
+    const isReturned = (each: StoredBackup): boolean =>
+      !inTrash.has(each.id) || trashed === "all" || (trashed === "last" && !covered.has(each.volume));
     return {
-      backups: backups.filter(selects).map((backup) => listed(deps.store.view(), backup, destination)),
+      backups: backups
+        .filter((each) => selects(each) && isReturned(each))
+        .map((backup) => ({ ...listed(view, backup, destination), ...(inTrash.has(backup.id) && UNSCHEDULED) })),
       warnings: isTruncated
         ? [asWarning("list-truncated", `only the newest ${backups.length} backups in ${name} are listed`)]
         : [],
@@ -110,5 +124,6 @@ function listed(view: ReadTx, backup: StoredBackup, destination: NormalizedBacku
     schedules: schedules.flatMap(({ schedule }) => schedule?.cron ?? []),
     isDamaged: backup.isDamaged === true,
     isEmpty: kind === "volume" && entries === 0,
+    ...(state?.restoredIds.includes(shortBackupId(id)) === true && UNSCHEDULED),
   };
 }

@@ -39,7 +39,7 @@ export function isSameSchedule(a: BackupSchedule, b: BackupSchedule): boolean {
   return a.volume === b.volume && a.destination === b.destination && timesKey(a) === timesKey(b);
 }
 
-function keepsAsMuch(schedule: BackupSchedule, { as }: { readonly as: BackupSchedule }): boolean {
+export function keepsAsMuch(schedule: BackupSchedule, { as }: { readonly as: BackupSchedule }): boolean {
   const [keep, before] = [schedule.keep, as.keep].map(effectiveRetention);
   return keep === undefined || (before !== undefined && KEEP_RULES.every((rule) => keep[rule] >= before[rule]));
 }

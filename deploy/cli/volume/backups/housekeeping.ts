@@ -52,15 +52,15 @@ export function addHousekeepingCommands(command: Command, context: Context): voi
     );
 
   addConfirmOption(command.command("rm-backup"), context)
-    .description("Delete one or more backups from a destination")
+    .description("Move one or more backups to the trash")
     .argument("<name>")
     .argument("<backup...>", "IDs of the backups")
-    .option("-f, --force", "Delete even the last good backup of a series")
+    .option("-f, --force", "Remove even the last good backup of a series")
     .action((name: string, refs: readonly string[], { force = false }: { force?: boolean }) =>
       runOnEach(context, [name], {
         action: { $case: "remove", value: { refs, force } },
         report: (_name, { removed }) =>
-          `Removed ${count(removed, "backup")}. Free the space with "tsswarm volume destination prune ${name}".`,
+          `Removed ${count(removed, "backup")}. "tsswarm trash ls" shows how long ${removed === 1 ? "it" : "they"} can be restored.`,
       }),
     );
 
@@ -113,7 +113,7 @@ function damageLines(name: string, { backupIds, packIds }: RepositoryDamage): re
     packIds.length > 0
       ? `Replace each corrupt file with a good version, or move it out of the repository. Then run ${again}.`
       : `Back up the affected volumes, which stores their data again and may repair older backups. Then run ${again}.`,
-    `Remove backups that stay damaged with "tsswarm volume destination rm-backup ${name} ID".`,
+    `Remove backups that stay damaged with "tsswarm volume destination rm-backup ${name} ID" and "tsswarm trash purge".`,
   ];
 }
 

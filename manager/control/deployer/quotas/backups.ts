@@ -89,14 +89,17 @@ export async function backupTotal(
   return scheduledCount(new Review(view, user), []) + countOthers(view);
 }
 
-/** Counts the backups that no schedule will remove. A destination that is down must not stop backups to another. */
+/**
+ * Counts the backups that no schedule will remove, which includes those in the trash. A destination that is down must
+ * not stop backups to another.
+ */
 async function readOthers(
   deps: BackupDeps,
   user: NormalizedUser,
   signal: AbortSignal,
 ): Promise<(view: ReadTx, created?: readonly NormalizedServiceSpec[]) => number> {
   const earlier = deps.store.view().backupStates.all();
-  const { backups } = await findBackups(deps, { destination: "", selects: isCounted }, signal);
+  const { backups } = await findBackups(deps, { destination: "", selects: isCounted, trashed: "all" }, signal);
   const seen = new Set(["", ...backups.map(({ id }) => id), ...earlier.map(({ snapshotId }) => snapshotId)]);
   return (view, created = []) => {
     const { names } = new Review(view, user);
@@ -128,7 +131,7 @@ function checkTotal(review: Review, { others, scheduled }: Readonly<Record<"othe
   const { backups: limit = Infinity } = review.user.spec.limits;
   if (scheduled + others > limit)
     review.reject(
-      `backups: the user's stacks would total ${scheduled + others}, of which schedules may keep ${scheduled}, and the limit is ${limit}: keep fewer, remove some with "tsswarm volume destination rm-backup", or ask an admin to raise --limit-backups`,
+      `backups: the user's stacks would total ${scheduled + others}, of which schedules may keep ${scheduled}, and the limit is ${limit}: keep fewer, remove some with "tsswarm volume destination rm-backup" and wait until they leave the trash, or ask an admin to raise --limit-backups`,
     );
 }
 

@@ -122,7 +122,7 @@ export async function planRecovery(
  * the cluster.
  */
 async function listAll(deps: PlanDeps, source: string, signal: AbortSignal): Promise<ListBackupsResponse> {
-  const listing = await findBackups(deps, { destination: "", volume: undefined }, signal);
+  const listing = await findBackups(deps, { destination: "", volume: undefined, trashed: "last" }, signal);
   const [backups, errors] = [[...listing.backups], [...listing.errors]];
   if (errors.length > 0 && !backups.some(({ destination }) => destination === source))
     throw preconditionError(errors.join("; "));
@@ -130,7 +130,7 @@ async function listAll(deps: PlanDeps, source: string, signal: AbortSignal): Pro
   const copies = listing.warnings.length > 0 ? deps.store.view().volumes.all() : [];
   const listed = new Set(backups.map(({ volume }) => volume));
   for (const volume of new Set(copies.map(({ name }) => name).filter((name) => !listed.has(name)))) {
-    const own = await findBackups(deps, { destination: "", volume }, signal);
+    const own = await findBackups(deps, { destination: "", volume, trashed: "last" }, signal);
     backups.push(...own.backups);
     errors.push(...own.errors);
   }

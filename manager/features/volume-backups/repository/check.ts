@@ -33,7 +33,7 @@ async function examine(work: Housekeeping, share: DataShare | undefined): Promis
     inTurn(work, async (repository, signal) => {
       const damage = await repositories.findDamage(repository, data, signal);
       await record(work, damage);
-      await correctLastBackups(work, "check");
+      await correctLastBackups(work);
       return damage;
     });
   if (!(await inTurn(work, (...step) => repositories.isIndexSound(...step)))) {

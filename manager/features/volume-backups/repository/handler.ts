@@ -27,13 +27,21 @@ export async function* runHousekeeping(
   request: MaintenanceRequest,
   parent: AbortSignal,
 ): AsyncGenerator<MaintenanceProgress> {
-  const { clock, store, termState } = deps;
+  const { clock, random, store, termState } = deps;
   deps.backupAccess?.requireHousekeeping(request);
   checkDestinationName(request.destination);
   checkNoRehearsal(store.view());
   const repositoryActivity = termState.of(RepositoryActivity);
   const destinationId = findDestination(store.view(), request.destination).id;
-  const work = { store, clock, repositoryActivity, destinationId, repositories: repositoriesOf(deps), waitMs: WAIT_MS };
+  const work = {
+    store,
+    clock,
+    random,
+    repositoryActivity,
+    destinationId,
+    repositories: repositoriesOf(deps),
+    waitMs: WAIT_MS,
+  };
   // This empty message keeps the work from running twice: after its first message, a stream is never repeated on
   // another leader.
   yield MaintenanceProgress.create();

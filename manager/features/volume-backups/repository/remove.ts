@@ -1,4 +1,4 @@
-// Removes the backups and the locks that a user names.
+// Moves the backups that a user names to the trash, and removes locks.
 
 import { invalid, notFound, preconditionError } from "../../../../proto/base/errors.ts";
 import type { RemoveBackups } from "../../../../proto/gen/backup-maintenance.ts";
@@ -7,9 +7,12 @@ import type { StoredBackup } from "../../../../proto/model/volume/repository.ts"
 import { isRunning } from "../../../mechanisms/volumes/backups/runs.ts";
 import { isOfOrigin, listedSeries, parseSeriesTag } from "../../../mechanisms/volumes/backups/series.ts";
 import type { BackupAccess } from "../types.ts";
-import { correctLastBackups } from "./last-backups.ts";
+import { correctLastBackup } from "./last-backups.ts";
 import { whySpared } from "./spared.ts";
-import { type Housekeeping, changeDestination, exclusively, inTurn } from "./turns.ts";
+import { type Housekeeping, destinationOf, inTurn } from "./turns.ts";
+import { trashedBackupIds, withoutTrashed } from "../../../mechanisms/trash/backups.ts";
+import type { ReadTx } from "../../../persistence/store/tx.ts";
+import { trashBackups } from "./trash.ts";
 
 const REFS_MAX = 10_000;
 
@@ -19,30 +22,32 @@ export async function removeBackups(
   { force, refs }: RemoveBackups,
   access?: BackupAccess,
 ): Promise<readonly string[]> {
-  const { repositories } = work;
+  const { destinationId, random, repositories, store } = work;
   if (refs.length === 0 || refs.length > REFS_MAX) throw invalid(`specify 1 to ${REFS_MAX} backups`);
   const bad = refs.find((ref) => !/^[0-9a-f]{8,64}$/.test(ref));
   if (bad !== undefined)
     throw invalid(`invalid backup ${JSON.stringify(bad.slice(0, 64))}: use an ID that "tsswarm volume backups" lists`);
-  // The IDs are resolved only once, because an attempt that a restore interrupts may already have removed some.
-  let ids: ReadonlySet<string> | undefined;
-  return exclusively(work, async (repository, signal) => {
-    const { backups } = await repositories.list(repository, undefined, signal);
-    const chosen = (ids ??= resolve(backups, refs));
-    const named = backups.filter(({ id }) => chosen.has(id));
+  // Retention runs in the same turns, so it cannot delete a backup between the listing and the transaction.
+  return inTurn(work, async (repository, signal) => {
+    const states = store.view().backupStates.all();
+    const { backups: all } = await repositories.list(repository, undefined, signal);
+    const chosen = resolve(all, refs);
+    const named = all.filter(({ id }) => chosen.has(id));
     for (const backup of named)
       access?.requireRemoval({ ...backup, isOwn: listedSeries(backup.series, repository).isOwn });
-    if (!force) {
-      checkNoneIsLast(backups, chosen);
-      for (const backup of named) checkNotSpared(work, backup);
-    }
-    await changeDestination(work, { needsPrune: true });
-    const left = named.map(({ id }) => id);
-    try {
-      await repositories.forget(repository, left, signal);
-    } finally {
-      await correctLastBackups(work, "removal");
-    }
+    await store.update((tx) => {
+      const trashed = trashedBackupIds(tx, destinationId);
+      const again = named.find(({ id }) => trashed.has(id));
+      if (again !== undefined) throw notFound(`backup ${shortBackupId(again.id)} is already in the trash`);
+      if (!force) {
+        checkNoneIsLast(withoutTrashed(tx, destinationId, all), chosen);
+        for (const backup of named) checkNotSpared(tx, backup);
+      }
+      trashBackups(tx, { backups: named, destination: destinationOf(work, tx), random });
+      const volumes = new Set(named.map(({ volume }) => volume));
+      for (const state of states.filter((each) => each.destinationId === destinationId && volumes.has(each.volume)))
+        correctLastBackup(tx, state, { all: all.filter(({ volume }) => volume === state.volume), after: "removal" });
+    });
     return [...chosen];
   });
 }
@@ -59,8 +64,8 @@ function resolve(backups: readonly StoredBackup[], refs: readonly string[]): Rea
   return new Set(refs.map(idOf));
 }
 
-function checkNotSpared({ store }: Housekeeping, backup: StoredBackup): void {
-  const reason = whySpared(store.view(), backup);
+function checkNotSpared(view: ReadTx, backup: StoredBackup): void {
+  const reason = whySpared(view, backup);
   if (reason !== undefined)
     throw preconditionError(
       `backup ${shortBackupId(backup.id)} is kept because ${reason}: add --force to remove it anyway`,

@@ -15,6 +15,7 @@ import type { Store } from "../../../persistence/store/store.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { repositoryOf } from "../../../mechanisms/volumes/backups/find-destination.ts";
 import type { RepositoryActivity } from "./activity.ts";
+import type { Random } from "../../../../proto/base/random.ts";
 
 const RETRY_MS = 15_000;
 
@@ -22,6 +23,7 @@ const RETRY_MS = 15_000;
 export interface Housekeeping {
   readonly store: Store;
   readonly clock: Clock;
+  readonly random: Random;
   readonly repositories: Repositories;
   readonly repositoryActivity: RepositoryActivity;
   readonly destinationId: string;

@@ -1,4 +1,4 @@
-// Chooses the backups that retention removes. Pure.
+// Chooses the backups that retention removes, and those among them that go to the trash first. Pure.
 // Invariant: a backup expires only if it holds the volume's current data, and every schedule that it was made for still
 // exists, has been on record since before it, and has enough newer backups of its own.
 
@@ -19,6 +19,10 @@ const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 /** Weeks start on Monday, and day 0 was a Thursday. */
 const DAYS_SINCE_MONDAY = 3;
+/** A backup is dated by its node's clock, and a change of its schedule by the leader's. */
+const CLOCK_SKEW_MS = 60_000;
+/** A volume that is this many times smaller than in an earlier backup may have been emptied by mistake. */
+const SHRINK_FACTOR = 2;
 
 const PERIOD_OF: Readonly<Record<KeepRule, (backup: StoredBackup, localMs: number) => number | string>> = {
   last: ({ id }) => id,
@@ -57,6 +61,19 @@ export function expiredBackups(backups: readonly StoredBackup[], scope: Retentio
     const counting = schedules.filter(({ sinceMs = 0 }) => backup.createdAtMs >= sinceMs);
     return !kept.has(backup) && ids.length > 0 && ids.every((id) => counting.some((each) => each.id === id));
   });
+}
+
+/**
+ * Whether a command, and not only the passing of time, may have made the backup expire: it was made under a longer
+ * retention, or it has much more data than the newest one, which displaces it.
+ */
+export function expiresEarly(
+  backup: StoredBackup,
+  { newest, state }: { readonly newest: StoredBackup; readonly state: Pick<BackupState, "shortenedAtMs"> },
+): boolean {
+  const { shortenedAtMs = -Infinity } = state;
+  const hasShrunk = (["entries", "sizeBytes"] as const).some((key) => backup[key] > SHRINK_FACTOR * newest[key]);
+  return hasShrunk || backup.createdAtMs < shortenedAtMs + CLOCK_SKEW_MS;
 }
 
 function keptFor(backups: readonly StoredBackup[], schedule: BackupSchedule, id: string): readonly StoredBackup[] {

@@ -8,6 +8,7 @@ import {
   retentionOf,
   schedulesIn,
   printBackupSchedule,
+  timesKey,
 } from "../../../../proto/model/volume/backup-schedule.ts";
 import type { NormalizedBackupState } from "../../../../proto/model/volume/objects.ts";
 import type { NewId } from "../../passes/pass.ts";
@@ -17,6 +18,7 @@ import { endedSchedulesOf } from "./ended-schedules.ts";
 import { isRunning, newState, withDueTimes } from "./runs.ts";
 import { type OwnedSchedule, allSchedules } from "./schedules.ts";
 import { mountedVolumes } from "./users.ts";
+import { keepsAsMuch } from "../../../../proto/model/volume/schedule-warnings.ts";
 
 /** Beyond this many states without a schedule, those with the oldest backups are removed. */
 export const UNSCHEDULED_MAX = 1_000;
@@ -72,10 +74,19 @@ function withSchedules(
     dueAtMs: (state.schedules.find(({ id }) => id === each.id) ?? owed)?.dueAtMs ?? nextBackupAtMs(each.schedule, now),
     sinceMs: (known.find(({ id }) => id === each.id) ?? { sinceMs: now }).sinceMs,
   }));
+  const isShortened = schedules.some(({ id, schedule }) => {
+    const before = known.find((each) => each.id === id)?.schedule;
+    if (before === undefined) return false;
+    // A schedule that returns and takes over a due backup runs early. Repeating that would displace all of its backups.
+    const runsEarly = owed !== undefined && !state.schedules.some((each) => each.id === id);
+    // The ID is a short hash, so a deployer could find other times that have the same one.
+    return runsEarly || timesKey(schedule) !== timesKey(before) || !keepsAsMuch(schedule, { as: before });
+  });
   return {
     ...withDueTimes(state, schedules),
     ...summaryOf(owned),
     endedSchedules: endedSchedulesOf(state, owned),
+    ...(isShortened && { shortenedAtMs: Math.floor(now) }),
     ...(schedules.some(({ dueAtMs }) => dueAtMs <= now) ? {} : { failures: 0 }),
     ...(owned.length === 0 && state.dueAtMs !== 0 ? { error: "" } : {}),
     ...(owned.some(({ schedule }) => schedule.keep !== undefined) ? {} : { cleanupError: "" }),
