@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { readFileSync, renameSync, statfsSync, writeFileSync } from "node:fs";
+import { readFileSync, readdirSync, renameSync, statfsSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { ListBackupsRequest } from "../../proto/gen/backup-control.ts";
@@ -45,7 +45,7 @@ async function nextPeriod(): Promise<Buffer> {
   return rows;
 }
 
-test("a lower retention frees a full destination, spares a manual backup, and lets backups resume", async (t) => {
+test("a lower retention and a purge free a full destination, spare a manual backup, and let backups resume", async (t) => {
   const dir = temporaryDir(t, "tmpfs");
   shell("mount -o remount,size=4m .", dir);
   writeFileSync(`${lab.scratch}/passphrase`, "hush");
@@ -69,6 +69,10 @@ test("a lower retention frees a full destination, spares a manual backup, and le
 
   await keepLast("1");
   await scheduled();
+  await until("the oldest backup is in the trash", async () => !(await ids()).includes(oldest));
+  assert.ok(readdirSync(`${dir}/snapshots`).some((id) => id.startsWith(oldest)));
+  assert.match(await lab.run("trash", "ls"), /data +backups/);
+  await lab.run("trash", "purge", "data", "--yes");
   await until("space is freed", () => statfsSync(dir).bavail * statfsSync(dir).bsize > 2 ** 20);
   assert.ok(!(await ids()).includes(oldest));
   const { error, rows } = await scheduled();

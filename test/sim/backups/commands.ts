@@ -10,6 +10,8 @@ import { LOCAL } from "../../support/clusters/network-control.ts";
 import { WORKERS } from "../initial-objects.ts";
 import { DESTINATION, LOST_VOLUME, SERVICES, scheduleOf } from "./initial-state.ts";
 import type { BackupWorld } from "./world.ts";
+import { backupsItems } from "../../../manager/mechanisms/trash/backups.ts";
+import { RestoreTrashRequest } from "../../../proto/gen/trash-control.ts";
 
 const VOLUMES = ["data", "slot-2", "slot-1"];
 /** From then on the last volume keeps its data, so that retention runs beside its earlier series. */
@@ -43,6 +45,7 @@ export class BackupCommands {
       "cancel",
       "forget",
       "scale",
+      "trash",
     ] as const);
     const volume = this.#pick(what === "backup" ? [...VOLUMES, LOST_VOLUME] : changing);
     switch (what) {
@@ -67,6 +70,8 @@ export class BackupCommands {
         return this.cancel(leader);
       case "scale":
         return this.#scale(leader);
+      case "trash":
+        return this.#trash(leader, volume);
     }
   }
 
@@ -95,6 +100,22 @@ export class BackupCommands {
     trace(`cancel the restore of ${volume}`);
     checks.reportedFailed((await control.cancelVolumeRestore({ ref: volume }, LOCAL)).id);
     situations["cancelled restores"] += 1;
+  }
+
+  /** Restores or purges an item of backups, or removes a backup if there is none. */
+  async #trash({ control, view }: Leader, volume: string): Promise<void> {
+    const { repository, situations, trace } = this.#world;
+    const item = backupsItems(view).find(({ isPurging }) => !isPurging);
+    if (item === undefined) {
+      const refs = [this.#pick(["", ...repository.list(volume).map(({ id }) => id)])];
+      trace(`remove backup ${refs.join()}`);
+      const action = { $case: "remove", value: { refs, force: true } } as const;
+      await Array.fromAsync(control.maintainBackupDestination({ destination: DESTINATION, action }, LOCAL));
+    } else if (this.#random.float() < 0.5) await control.purgeTrash({ itemIds: [item.id] }, LOCAL);
+    else {
+      await control.restoreTrash(RestoreTrashRequest.create({ ref: item.id }), LOCAL);
+      situations["backups restored from the trash"] += 1;
+    }
   }
 
   /** The label is written with the scale, so it is right even if the command's outcome is unknown. */

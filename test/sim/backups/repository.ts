@@ -8,6 +8,8 @@ import type { Repositories, StoredBackup } from "../../../proto/model/volume/rep
 import { EPOCH_MS } from "../process.ts";
 import type { WorkloadDeps } from "../workload.ts";
 import type { Situations } from "./situations.ts";
+import { backupsItems } from "../../../manager/mechanisms/trash/backups.ts";
+import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 
 const CALL_MAX_MS = 1_500;
 
@@ -24,6 +26,9 @@ export class SimRepository {
   /** Newest first. */
   #backups: readonly (Contents & StoredBackup)[] = [];
   #count = 0;
+  /** By backup ID, whether its item in the trash is being purged. */
+  #trashed = new Map<string, boolean>();
+  #version = 0;
   readonly #deps: WorkloadDeps;
   readonly #random: Random;
   readonly #situations: Situations;
@@ -36,6 +41,14 @@ export class SimRepository {
 
   list(volume?: string): readonly (Contents & StoredBackup)[] {
     return this.#backups.filter((each) => volume === undefined || each.volume === volume);
+  }
+
+  look(view: ReadTx): void {
+    if (view.version <= this.#version) return;
+    this.#version = view.version;
+    this.#trashed = new Map(
+      backupsItems(view).flatMap(({ content, isPurging }) => content.value.ids.map((id) => [id, isPurging] as const)),
+    );
   }
 
   /** Returns the backup's ID. */
@@ -77,8 +90,14 @@ export class SimRepository {
     const removed = this.#backups.filter(({ id }) => ids.includes(id));
     this.#backups = this.#backups.filter((each) => !removed.includes(each));
     for (const { createdAtMs, dataId, id, scheduleIds, volume } of removed) {
+      if (this.#trashed.get(id) === true) {
+        trace(`backup ${id.slice(0, 8)} of volume ${volume} is purged`);
+        this.#situations["backups purged from the trash"] += 1;
+        continue;
+      }
       const title = `retention removes backup ${id.slice(0, 8)} of volume ${volume}`;
       trace(title);
+      if (this.#trashed.has(id)) fail(`${title}, which is in the trash`);
       const newer = this.#backups.filter((each) => each.dataId === dataId && each.createdAtMs > createdAtMs);
       const older = this.#backups.filter((each) => each.volume === volume && each.createdAtMs < createdAtMs);
       if (scheduleIds.length === 0) fail(`${title}, which is manual`);

@@ -4,6 +4,8 @@ const SITUATIONS = [
   "scheduled backups",
   "manual backups",
   "backups removed by retention",
+  "backups restored from the trash",
+  "backups purged from the trash",
   "removals that spared an older manual backup",
   "removals that spared an earlier series",
   "restores without --stop",

@@ -52,7 +52,10 @@ export function backupsWorkload(deps: WorkloadDeps): Workload {
       const changeNode = (): Promise<void> => operators.changeNode(store, SPARE_LABELS);
       await Promise.all([run, random.float() < 0.15 ? changeNode : run].map(tolerating));
     },
-    look: (view) => checks.look(view),
+    look: (view) => {
+      checks.look(view);
+      repository.look(view);
+    },
     // The services are left alone, because they must return to their scale by themselves.
     repair: async (store) => {
       for (const id of WORKERS)

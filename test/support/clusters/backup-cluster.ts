@@ -29,6 +29,7 @@ import { LOCAL, clientOf } from "./network-control.ts";
 import { type CommandOutcome, runCommand } from "../cli/run-command.ts";
 import type { StallClock } from "../../../manager/operations/stall-clock.ts";
 import { leaderDefaults } from "./leader-defaults.ts";
+import { withoutTrashed } from "../../../manager/mechanisms/trash/backups.ts";
 
 const ROUNDS_MAX = 2_000;
 
@@ -150,6 +151,17 @@ export class BackupCluster extends EpochCluster {
     const { code, err } = await this.cli(line, stack);
     assert.match(err, message);
     assert.equal(code, 1);
+  }
+
+  /** The backups that are not in the trash, oldest first. */
+  get listed(): readonly StoredBackup[] {
+    return withoutTrashed(this.view, this.view.backupDestinations.all()[0]?.id ?? "", this.backups);
+  }
+
+  /** Purges all of the trash, as an admin. */
+  async purgeTrash(): Promise<void> {
+    await this.controlOf().purgeTrash({ itemIds: this.view.trashItems.all().map(({ id }) => id) }, LOCAL);
+    await this.pass();
   }
 
   state(volume: string): NormalizedBackupState {

@@ -160,6 +160,8 @@ test("the backup limit rejects requests, and never stops a schedule", async (t) 
   await cluster.fails(`destination rm-backup -f disk ${ids[1]}`, /admin role/, "shop");
   await cluster.fails("destination prune disk", /may not run `volume destination prune`/, "shop");
   await cluster.ok(`destination rm-backup disk ${ids[0]}`, "shop");
+  await cluster.fails("backup shop_data", /until they leave the trash/, "shop");
+  await cluster.purgeTrash();
   await cluster.ok("backup shop_data", "shop");
   await undeploy();
   await deploy(mounts, schedule(2));
@@ -179,6 +181,7 @@ test("a deployer can free the quota that an ended schedule fills, but not remove
   const [shared, own] = cluster.backups.map(({ id }) => id);
   await cluster.fails(`destination rm-backup -f disk ${shared}`, /admin role/, "shop");
   await cluster.ok(`destination rm-backup disk ${own}`, "shop");
+  await cluster.purgeTrash();
   await cluster.ok("backup shop_data", "shop");
 });
 

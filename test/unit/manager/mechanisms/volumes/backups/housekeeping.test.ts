@@ -21,7 +21,7 @@ const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 const BUSY = new SwarmError("Unavailable", "locked", { details: REPOSITORY_BUSY });
 
-/** Volume data on node a has the hourly backups 1, 2 and 3. Its schedule was just changed to keep only one. */
+/** Volume data on node a has the hourly backups 1, 2 and 3. Its schedule keeps only one, so the others are about to be deleted. */
 async function backedUp(t: TestContext): Promise<BackupCluster> {
   const cluster = await BackupCluster.open(t);
   await cluster.pass(HOUR_MS - (cluster.nowMs % HOUR_MS));
@@ -29,10 +29,12 @@ async function backedUp(t: TestContext): Promise<BackupCluster> {
   await cluster.ok("backup data --schedule @hourly");
   for (let hour = 0; hour < 3; hour += 1) await cluster.pass(HOUR_MS);
   await cluster.ok("backup data --schedule @hourly --keep-last 1 --yes");
+  // Otherwise they would go to the trash, which trash.test.ts covers.
+  cluster.commit((tx) => tx.backupStates.update({ ...cluster.state("data"), shortenedAtMs: undefined }));
   return cluster;
 }
 
-const numbers = ({ backups }: BackupCluster): number[] => backups.map(({ id }) => Number(id.slice(0, 8)));
+const numbers = ({ listed }: BackupCluster): number[] => listed.map(({ id }) => Number(id.slice(0, 8)));
 const callsOf = ({ calls }: BackupCluster, name: string): string[] => calls.filter((call) => call.startsWith(name));
 
 function alertOf({ nowMs, view }: BackupCluster): string {
@@ -210,7 +212,7 @@ test("a command says that it waits for a restored state, and removes nothing aft
   const hold = (restore: RestoreHold | undefined): unknown =>
     cluster.commit((tx) => tx.clusters.all().map((each) => tx.clusters.update({ ...each, restore })));
   hold(RestoreHold.create({ restoredAtMs: cluster.nowMs, nodeId: "a", unreportedNodeIds: ["b"] }));
-  const command = cluster.fails("destination rm-backup disk 00000001", /Waiting: the cluster's restored state/);
+  const command = cluster.fails("destination prune disk", /Waiting: the cluster's restored state/);
   for (let minute = 0; minute < 50; minute += 1) await cluster.pass(MINUTE_MS);
   await command;
   hold(undefined);

@@ -40,9 +40,9 @@ export async function passHours(cluster: BackupCluster, hours: number): Promise<
   for (let hour = 0; hour < hours; hour += 1) await cluster.pass(HOUR_MS - (cluster.nowMs % HOUR_MS));
 }
 
-/** The hour of each backup in UTC, oldest first. */
-export function hoursOf({ backups }: BackupCluster): readonly number[] {
-  return backups.map(({ createdAtMs }) => new Date(createdAtMs).getUTCHours());
+/** The hour of each backup outside the trash, in UTC, oldest first. */
+export function hoursOf({ listed }: BackupCluster): readonly number[] {
+  return listed.map(({ createdAtMs }) => new Date(createdAtMs).getUTCHours());
 }
 
 /** Returns the warnings. */
