@@ -1,16 +1,17 @@
 // Writes a project's file into its volume, and tells whether a task has changed it since. The record of what was written
 // is in the volume too, so that moves, replicas and backups keep the two together.
-// Invariant: only `up --replace` overwrites a file that a task has changed.
+// Invariant: only `up --replace` overwrites a file that a task has changed, and that file goes to the trash.
 
 import { createHash } from "node:crypto";
 import { constants } from "node:fs";
-import { type FileHandle, link, open, rename, rm, writeFile } from "node:fs/promises";
+import { type FileHandle, link, lstat, open, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { unlessMissing } from "../../proto/base/disk.ts";
 import { syncDirectory } from "../../proto/base/durable.ts";
 import { hasErrno, preconditionError } from "../../proto/base/errors.ts";
 import { BoundFileState } from "../../proto/gen/volumes.ts";
 import { FILES_ENTRY } from "../../proto/model/image/project-files.ts";
+import { exists } from "./content.ts";
 import type { VolumeSeed } from "./request.ts";
 
 /** One line: the seed's content hash, when it was last replaced, and the fingerprint of the file that it wrote. */
@@ -20,11 +21,24 @@ const TEMPORARY = "new";
 /** What `up --replace` displaced is retained under its name with this ending until its deployment has ended. */
 const REPLACED = ".replaced";
 
+/** The current file, or with REPLACED the displaced one. */
+interface Version {
+  readonly data: string;
+  readonly ending: "" | typeof REPLACED;
+}
+
+/** Puts the file into the trash. */
+export type TrashFile = (path: string) => Promise<void>;
+
 /** `data` is the directory that containers mount. Returns undefined if it has no file yet. */
-export async function boundFileState(data: string, signal: AbortSignal): Promise<BoundFileState | undefined> {
-  await using file = await openFile(join(data, FILES_ENTRY));
+export function boundFileState(data: string, signal: AbortSignal): Promise<BoundFileState | undefined> {
+  return stateOf({ data, ending: "" }, signal);
+}
+
+async function stateOf({ data, ending }: Version, signal: AbortSignal): Promise<BoundFileState | undefined> {
+  await using file = await openFile(join(data, FILES_ENTRY + ending));
   if (file === undefined) return undefined;
-  const [content = "", replacedAtMs, size, hash] = await readRecord(data);
+  const [content = "", replacedAtMs, size, hash] = await readRecord(data, RECORD + ending);
   // The size saves reading most databases.
   const changed = size !== String((await file.stat()).size) || hash !== (await hashOf(file, signal));
   return BoundFileState.create({ content, replacedAtMs: Number(replacedAtMs) || 0, changed });
@@ -33,7 +47,12 @@ export async function boundFileState(data: string, signal: AbortSignal): Promise
 /** Call it under the volume's lock. Containers that already run keep the file that they have mounted. */
 export async function updateBoundFile(
   data: string,
-  { files, layers, restoredAtMs = 0 }: VolumeSeed & { readonly restoredAtMs?: number },
+  {
+    files,
+    layers,
+    restoredAtMs = 0,
+    trash,
+  }: VolumeSeed & { readonly restoredAtMs?: number; readonly trash: TrashFile },
   signal: AbortSignal,
 ): Promise<void> {
   const { content = "", path = "", replacedAtMs = 0 } = files ?? {};
@@ -45,7 +64,7 @@ export async function updateBoundFile(
   if (source === undefined) throw preconditionError(`the project files of ${path} are not a regular file`);
   const { gid, mode, size, uid } = await source.stat();
   const record = [content, Math.max(replacedAtMs, state?.replacedAtMs ?? 0), size, await hashOf(source, signal)];
-  if (replaces) await retain(data, replacedAtMs);
+  if (replaces) await retain(data, { atMs: replacedAtMs, trash }, signal);
   // After a crash between these two, the file counts as changed, which loses nothing.
   await replace(data, FILES_ENTRY, async (file) => {
     await writeFile(file, chunksOf(source), { signal });
@@ -56,13 +75,17 @@ export async function updateBoundFile(
   await syncDirectory(data);
 }
 
-/** Deletes or puts back what the replacement of this time displaced. Call it under the volume's lock. */
+/** Gives up or puts back what the replacement of this time displaced. Call it under the volume's lock. */
 export async function settleBoundFile(
   data: string,
-  { atMs, undo }: { readonly atMs: number; readonly undo: boolean },
+  { atMs, trash, undo }: { readonly atMs: number; readonly undo: boolean; readonly trash: TrashFile },
+  signal: AbortSignal,
 ): Promise<void> {
   const [content = "", replacedAtMs, size, hash] = await readRecord(data, RECORD + REPLACED);
   if (Number(replacedAtMs) !== atMs) return;
+  // After a crash, the file may have been put back already, or not yet replaced.
+  if ((await exists(join(data, FILES_ENTRY + REPLACED))) && !(await isCurrent(data)))
+    await trashIfChanged({ data, ending: undo ? "" : REPLACED }, trash, signal);
   if (undo) {
     await rename(join(data, FILES_ENTRY + REPLACED), join(data, FILES_ENTRY)).catch(unlessMissing);
     // With the replacement's time, a late task of the failed deploy does not repeat it.
@@ -73,13 +96,30 @@ export async function settleBoundFile(
 }
 
 /** An attempt that a crash interrupted may have replaced the file already, so only the first one retains it. */
-async function retain(data: string, atMs: number): Promise<void> {
+async function retain(
+  data: string,
+  { atMs, trash }: { readonly atMs: number; readonly trash: TrashFile },
+  signal: AbortSignal,
+): Promise<void> {
   if (Number((await readRecord(data, RECORD + REPLACED))[1]) === atMs) return;
   const [content = "", , size, hash] = await readRecord(data);
+  // After a crash it is a link to the current file, which is about to be retained.
+  if (!(await isCurrent(data))) await trashIfChanged({ data, ending: REPLACED }, trash, signal);
   await rm(join(data, FILES_ENTRY + REPLACED), { force: true });
   await link(join(data, FILES_ENTRY), join(data, FILES_ENTRY + REPLACED));
   await replace(data, RECORD + REPLACED, (file) => file.writeFile([content, atMs, size, hash].join(" ")));
   await syncDirectory(data);
+}
+
+async function trashIfChanged(version: Version, trash: TrashFile, signal: AbortSignal): Promise<void> {
+  if ((await stateOf(version, signal))?.changed === true) await trash(join(version.data, FILES_ENTRY + version.ending));
+}
+
+/** Whether the displaced file is still the current one. */
+async function isCurrent(data: string): Promise<boolean> {
+  const inodeOf = async (name: string): Promise<number | undefined> =>
+    (await lstat(join(data, name)).catch(unlessMissing))?.ino;
+  return (await inodeOf(FILES_ENTRY)) === (await inodeOf(FILES_ENTRY + REPLACED));
 }
 
 /**

@@ -184,6 +184,11 @@ export class LocalVolumes {
     return (await this.#catalog.backends.of(record)).sizeBytes(this.stored(record), signal);
   }
 
+  /** The space that purging the trash would free. */
+  async trashBytes(signal: AbortSignal): Promise<number> {
+    return (await import("./trash/usage.ts")).trashBytes(this.trash, signal);
+  }
+
   async hasData(record: VolumeRecord): Promise<boolean> {
     return (await this.#catalog.backends.of(record)).hasData(this.stored(record));
   }

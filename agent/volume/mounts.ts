@@ -204,10 +204,12 @@ export class VolumeMounts {
       await this.#catalog.save({ ...record, mountpoint });
     const data = mountpoint ?? join(path, DATA);
     const { isMounted } = backend;
+    const trash = async (file: string): Promise<void> =>
+      (await import("./trash/files.ts")).trashBoundFile({ catalog: this.#catalog, name }, file);
     if (fileSeed !== undefined)
       await (
         await import("./bound-file.ts")
-      ).updateBoundFile(data, { ...fileSeed, restoredAtMs: changedAtOf(record) }, signal);
+      ).updateBoundFile(data, { ...fileSeed, restoredAtMs: changedAtOf(record), trash }, signal);
     const isShared = this.#users.of(name).some((user) => !user.hasEnded && user.containerId !== containerId);
     const blocker = this.#users.unmanaged(name)?.task;
     if (DIRECTORY_LABEL in record.labels) await this.#updateDirectory(use, { containerId, data }, signal);

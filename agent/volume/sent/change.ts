@@ -1,5 +1,5 @@
 // Applies a deploy's edits to a directory's volume. Call it under the volume's lock.
-// Invariant: what a service has written is lost only inside a path that `up --replace` named.
+// Invariant: what a service has written is displaced only inside a path that `up --replace` named.
 
 import { join } from "node:path";
 import { type SwarmError, preconditionError } from "../../../proto/base/errors.ts";

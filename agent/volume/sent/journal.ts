@@ -14,6 +14,7 @@ import type { VolumeCatalog } from "../catalog.ts";
 import { exists } from "../content.ts";
 import { listPath } from "../image-files.ts";
 import type { Step } from "../merge.ts";
+import { trashDisplaced } from "../trash/files.ts";
 import { storeList } from "./lists.ts";
 import { applySteps, revertSteps, saveDisplaced } from "./steps.ts";
 
@@ -32,6 +33,8 @@ export interface Journal extends Pick<SeedList, "replaced"> {
   readonly files: Entries;
   /** The volume had no list, so `files` has only the root. */
   readonly wasUnlisted?: boolean;
+  /** It puts back what the last change displaced. */
+  readonly isUndo?: boolean;
 }
 
 interface Outcome {
@@ -77,7 +80,7 @@ export async function recover(directory: Directory): Promise<void> {
   if (!(await exists(dir))) return;
   const journal = await readJsonFile<Journal>(join(dir, JOURNAL));
   if (journal?.atMs === changedAtOf(record)) {
-    await discardLastChange(directory);
+    await discardLastChange(directory, { isUndone: journal.isUndo === true });
     await rename(dir, join(path, CHANGED));
   } else {
     // A later time means that a restore or a failover has replaced the data.
@@ -100,7 +103,15 @@ export async function lastChange({
   return journal?.atMs === changedAtOf(record) ? { ...journal, saved: join(path, CHANGED, SAVED) } : undefined;
 }
 
-export async function discardLastChange({ catalog, name }: Directory): Promise<void> {
+/** What a service had written goes to the trash, unless it is back in the volume. */
+export async function discardLastChange(
+  directory: Directory,
+  { isUndone = false }: { readonly isUndone?: boolean } = {},
+): Promise<void> {
+  const { catalog, name } = directory;
   const dir = join(catalog.path(name), CHANGED);
-  if (await exists(dir)) await catalog.discard(dir);
+  if (!(await exists(dir))) return;
+  const journal = await readJsonFile<Journal>(join(dir, JOURNAL));
+  if (journal !== undefined && !isUndone) await trashDisplaced(directory, { ...journal, saved: join(dir, SAVED) });
+  await catalog.discard(dir);
 }

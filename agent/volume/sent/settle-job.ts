@@ -7,6 +7,7 @@ import { FILE_LABEL } from "../../../proto/model/volume/bound-file.ts";
 import { DIRECTORY_LABEL, changedAtOf } from "../../../proto/model/volume/directory.ts";
 import { settleBoundFile } from "../bound-file.ts";
 import type { LocalVolumes } from "../local.ts";
+import { trashBoundFile } from "../trash/files.ts";
 import type { JobHandler } from "../types.ts";
 import { undoChange } from "./undo.ts";
 import { type Directory, discardLastChange, lastChange, recover } from "./journal.ts";
@@ -37,7 +38,8 @@ export function settleHandler({ clock, volumes }: Readonly<{ clock: Clock; volum
       const settle = async (directory: Directory): Promise<boolean> => {
         const { labels } = directory.catalog.find(name).record;
         if (undo && volumes.runsWithChange(name, change.atMs)) return false;
-        if (FILE_LABEL in labels) await settleBoundFile(directory.data, { atMs: change.atMs, undo });
+        const trash = (path: string): Promise<void> => trashBoundFile(directory, path);
+        if (FILE_LABEL in labels) await settleBoundFile(directory.data, { atMs: change.atMs, undo, trash }, signal);
         if (!(DIRECTORY_LABEL in labels)) return true;
         await recover(directory);
         if (undo && !mayUndo(directory)) return false;

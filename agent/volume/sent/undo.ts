@@ -40,7 +40,13 @@ export async function undoChange(directory: Directory, { atMs }: FilesChange, si
     ...before.entries().filter(([each]) => each === "/" || !isUndone(each)),
     ...after.entries().filter(([each]) => isUndone(each)),
   ]);
-  const journal = { ...last, atMs: atMs + 1, steps: await availableSteps(planned, source) };
+  const journal = {
+    ...last,
+    atMs: atMs + 1,
+    files: [...before],
+    isUndo: true,
+    steps: await availableSteps(planned, source),
+  };
   const content = conflicts.length === 0 ? last.content : MIXED_CONTENT;
   const list = last.wasUnlisted === true && conflicts.length === 0 ? undefined : files;
   await commitChange(directory, { journal, source: last.saved, links: true, content, files: list }, signal);

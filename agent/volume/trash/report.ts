@@ -14,11 +14,9 @@ import { isSpare } from "../copy-rules.ts";
 import { copyOf } from "../record.ts";
 import type { Trashed } from "./entry.ts";
 import type { NodeTrash } from "./trash.ts";
-import { excessBytes, trashBytes } from "./usage.ts";
+import { excessBytes } from "./usage.ts";
 
 const PAGE_MAX = 100;
-
-export { trashBytes };
 
 export async function pressureOn(
   trash: NodeTrash,

@@ -12,7 +12,7 @@ const REPORT_MS_MAX = 10_000;
 interface Session {
   readonly leader: Pick<Client<typeof DispatcherService>, "reportTrash">;
   readonly sessionId: string;
-  readonly volumes: Pick<LocalVolumes, "changed" | "trash">;
+  readonly volumes: Pick<LocalVolumes, "changed" | "trash" | "trashBytes">;
   readonly clock: Clock;
 }
 
@@ -38,8 +38,8 @@ export class TrashReporter {
     const measured = entries.filter((entry) => trash.sizes.has(entry)).length;
     this.isUrgent = isNear;
     if (measured < entries.length)
-      this.#measuring ??= code
-        ?.trashBytes(trash, signal)
+      this.#measuring ??= volumes
+        .trashBytes(signal)
         // It fails only when the session ends.
         .catch(() => undefined)
         .finally(() => {

@@ -1,4 +1,4 @@
-// `tsswarm system df`: shows the disk usage of images, containers, volumes and the build cache.
+// `tsswarm system df`: shows the disk usage of images, containers, volumes, the build cache and the trash.
 
 import type { Command } from "commander";
 import { sum } from "../../../proto/base/arrays.ts";
@@ -33,6 +33,7 @@ const NODES: Columns = [
   ["CONTAINERS", "Containers"],
   ["VOLUMES", "Volumes"],
   ["BUILD CACHE", "BuildCache"],
+  ["TRASH", "Trash"],
   ["RECLAIMABLE", "Reclaimable"],
 ];
 const IMAGES: Columns = [
@@ -86,12 +87,14 @@ export function addDf(command: Command, context: Context): void {
     });
 }
 
-function summary({ cache, containers, images, volumes }: UsageTotals): readonly Row[] {
+function summary({ cache, containers, images, trash, volumes }: UsageTotals): readonly Row[] {
   return [
     rowOf("Images", images),
     rowOf("Containers", containers),
     rowOf("Local Volumes", volumes),
     rowOf("Build Cache", cache),
+    // Scripts that read Docker's four rows keep working while the trash is empty.
+    ...(trash.count > 0 ? [rowOf("Trash", trash)] : []),
   ];
 }
 
@@ -112,6 +115,7 @@ function nodeRow(totals: UsageTotals): Row {
     Containers: printDecimalBytes(totals.containers.bytes, 4),
     Volumes: printDecimalBytes(totals.volumes.bytes, 4),
     BuildCache: printDecimalBytes(totals.cache.bytes, 4),
+    Trash: printDecimalBytes(totals.trash.bytes, 4),
     Reclaimable: printDecimalBytes(sum(Object.values(totals).map(({ reclaimableBytes }) => reclaimableBytes)), 4),
   };
 }

@@ -1,4 +1,4 @@
-// Reads how much space images, containers, volumes and the build cache take, on one node or on each.
+// Reads how much space images, containers, volumes, the build cache and the trash take, on one node or on each.
 
 import { sum } from "../../../proto/base/arrays.ts";
 import type { ContainerUsage, ImageUsage, VolumeUsage } from "../../../proto/gen/local.ts";
@@ -13,6 +13,8 @@ export interface DiskUsage {
   readonly cache: readonly BuildCacheRecord[];
   readonly imagesBytes: number;
   readonly imagesReclaimableBytes: number;
+  readonly trashCount: number;
+  readonly trashBytes: number;
 }
 
 export interface UsageTotal {
@@ -22,7 +24,7 @@ export interface UsageTotal {
   readonly reclaimableBytes: number;
 }
 
-export type UsageTotals = Readonly<Record<"images" | "containers" | "volumes" | "cache", UsageTotal>>;
+export type UsageTotals = Readonly<Record<"images" | "containers" | "volumes" | "cache" | "trash", UsageTotal>>;
 
 export async function diskUsage(client: OperationClient): Promise<DiskUsage> {
   const parts = await Array.fromAsync((await client.local()).diskUsage({}, { signal: client.signal }));
@@ -33,6 +35,8 @@ export async function diskUsage(client: OperationClient): Promise<DiskUsage> {
     cache: await (await client.builds()).cacheRecords(),
     imagesBytes: sum(parts.map(({ imagesBytes }) => imagesBytes)),
     imagesReclaimableBytes: sum(parts.map(({ imagesReclaimableBytes }) => imagesReclaimableBytes)),
+    trashCount: sum(parts.map(({ trashCount }) => trashCount)),
+    trashBytes: sum(parts.map(({ trashBytes }) => trashBytes)),
   };
 }
 
@@ -59,6 +63,8 @@ export function totalsOf({ cache, containers, images, volumes, ...usage }: DiskU
       bytes: sum(ownCache.map(({ Size }) => Size)),
       reclaimableBytes: sum(ownCache.map(({ InUse, Size }) => (InUse ? 0 : Size))),
     },
+    // No prune frees it.
+    trash: { count: usage.trashCount, active: 0, bytes: usage.trashBytes, reclaimableBytes: 0 },
   };
 }
 

@@ -1,4 +1,4 @@
-// Reports the disk usage of images, containers and volumes. Results are streamed, because large volumes are slow to
+// Reports the disk usage of images, containers, volumes and the trash. Results are streamed, because large volumes are slow to
 // measure.
 
 import {
@@ -53,4 +53,6 @@ export async function* diskUsage(
       volumes: [{ volume: volumeMessage(volume), sizeBytes: size, isRetained: retained.has(volume.name) }],
     };
   }
+  const trashCount = volumes.trash.list().length;
+  if (trashCount > 0) yield { ...empty, trashCount, trashBytes: await volumes.trashBytes(signal) };
 }

@@ -20,7 +20,7 @@ function volume(t: TestContext) {
   const mount = async (content: string, replacedAtMs?: number): Promise<string> => {
     writeFileSync(join(layer, "files"), content, { mode: 0o640 });
     const seed = MountedImage.create({ files: { content, replacedAtMs } });
-    await updateBoundFile(data, { ...seed, layers: [layer] }, signal);
+    await updateBoundFile(data, { ...seed, layers: [layer], trash: () => Promise.resolve() }, signal);
     return readFileSync(file, "utf8");
   };
   return { data, dir, file, mount, state: () => boundFileState(data, signal) };
