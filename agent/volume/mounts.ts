@@ -232,7 +232,7 @@ export class VolumeMounts {
     if (record.usedBy === undefined || record.usedBy === usedBy) return volume;
     return this.#catalog.save({ ...record, usedBy }).catch((error: unknown) => {
       // A full disk need not stop the container, because an unused volume goes to the trash too.
-      if (record.usedBy !== "nothing" || !hasReason(error, "no-space")) throw error;
+      if (usedBy === undefined || !hasReason(error, "no-space")) throw error;
       return volume;
     });
   }

@@ -25,7 +25,7 @@ export async function pressureOn(
   // The space of a purge in progress would be requested twice.
   const wasPurging = trash.isPurging;
   const counts = await statfs(trash.dir);
-  const isSettled = !wasPurging && !trash.isPurging && trash.list() === entries;
+  const isSettled = ![wasPurging, trash.isPurging].includes(true) && trash.list() === entries;
   return { excess: isSettled ? excessBytes(counts) : 0, isNear: isNearlyFull(counts, false) };
 }
 

@@ -22,7 +22,7 @@ export class TrashReporter {
   readonly #session: Session;
   /** What the leader has. */
   #stored: { readonly entries: readonly Trashed[]; readonly measured: number; readonly excess: number } | undefined;
-  #measuring: Promise<unknown> | undefined;
+  #isMeasuring = false;
 
   constructor(session: Session) {
     this.#session = session;
@@ -37,15 +37,7 @@ export class TrashReporter {
     const { excess = 0, isNear = false } = (await code?.pressureOn(trash, entries)) ?? {};
     const measured = entries.filter((entry) => trash.sizes.has(entry)).length;
     this.isUrgent = isNear;
-    if (measured < entries.length)
-      this.#measuring ??= volumes
-        .trashBytes(signal)
-        // It fails only when the session ends.
-        .catch(() => undefined)
-        .finally(() => {
-          this.#measuring = undefined;
-          volumes.changed.raise();
-        });
+    if (measured < entries.length && !this.#isMeasuring) void this.#measure(signal);
     const last = this.#stored;
     if (last?.entries === entries && last.measured === measured && last.excess === 0 && excess === 0) return;
     this.#stored = undefined;
@@ -61,5 +53,15 @@ export class TrashReporter {
       throw error;
     }
     this.#stored = { entries, measured, excess };
+  }
+
+  /** A large volume takes long to measure, so its size follows in a later report. */
+  async #measure(signal: AbortSignal): Promise<void> {
+    const { volumes } = this.#session;
+    this.#isMeasuring = true;
+    // It fails only when the session ends.
+    await volumes.trashBytes(signal).catch(() => undefined);
+    this.#isMeasuring = false;
+    volumes.changed.raise();
   }
 }

@@ -181,11 +181,11 @@ const UNREACHED = "Error: no result from node w2: it is down\nError: no result f
 
 test("df --cluster has a row for each node, and fails if one has no result", async () => {
   assert.deepEqual(await onCluster("system df --cluster"), {
-    out: `NODE      IMAGES    CONTAINERS   VOLUMES   BUILD CACHE   RECLAIMABLE
-m1        50MB      4kB          4B        0B            12.35MB
-w1        50MB      4kB          4B        0B            12.35MB
-w2        -         -            -         -             -
-w3        -         -            -         -             -
+    out: `NODE      IMAGES    CONTAINERS   VOLUMES   BUILD CACHE   TRASH     RECLAIMABLE
+m1        50MB      4kB          4B        0B            0B        12.35MB
+w1        50MB      4kB          4B        0B            0B        12.35MB
+w2        -         -            -         -             -         -
+w3        -         -            -         -             -         -
 `,
     err: UNREACHED,
     code: 1,

@@ -1,0 +1,100 @@
+// What `up --replace` and `up --renew-anon-volumes` displace from a volume goes to the trash.
+
+import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { followRenewal } from "../../../../../agent/volume/renew.ts";
+import { listOfSeed } from "../../../../../agent/volume/sent/lists.ts";
+import { FilesChange, MountedImage } from "../../../../../proto/gen/specs.ts";
+import { FILE_LABEL } from "../../../../../proto/model/volume/bound-file.ts";
+import { DIRECTORY_LABEL } from "../../../../../proto/model/volume/directory.ts";
+import { LIST_ENTRY, packJson } from "../../../../../proto/rpc/sent-files.ts";
+import { TrashNode, signal } from "./support/node.ts";
+
+/** `files` maps paths in the layer to their text. */
+function seedOf(node: TrashNode, files: Record<string, string>, replacedAtMs = 0) {
+  const content = `${Object.values(files).join("")}${replacedAtMs}`;
+  const layer = join(node.home, content);
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(layer, name)), { recursive: true });
+    writeFileSync(join(layer, name), text);
+  }
+  return { ...MountedImage.create({ subpath: "files", files: { content, replacedAtMs } }), layers: [layer] };
+}
+
+const settle = (node: TrashNode, atMs: number, undo: boolean): Promise<void> =>
+  node.job({ volume: "site", work: { $case: "settle", value: { change: { atMs }, undo } } });
+
+test("a bound file goes to the trash if a task had changed it, and it is not put back", async (t) => {
+  const node = await TrashNode.start(t);
+  const file = join(node.dir, "site/_data/files");
+  const deploy = async (text: string, atMs: number): Promise<void> => {
+    await node.hold("task", {
+      name: "site",
+      labels: { [FILE_LABEL]: "./db" },
+      seed: seedOf(node, { files: text }, atMs),
+    });
+    await node.volumes.forget("task", signal);
+  };
+  await deploy("v1", 0);
+  await deploy("v2", 10);
+  await settle(node, 10, false);
+  writeFileSync(file, "written");
+  await deploy("v3", 20);
+  await settle(node, 20, true);
+  assert.deepEqual([readFileSync(file, "utf8"), node.trash()], ["written", []]);
+  await deploy("v4", 30);
+  writeFileSync(file, "again");
+  await deploy("v5", 40);
+  await settle(node, 40, false);
+  assert.deepEqual(node.trash(), ["site replaced written", "site replaced again"]);
+});
+
+test("so do the replaced files of a directory, under another name unless they are all of it", async (t) => {
+  const node = await TrashNode.start(t);
+  const use = { name: "site", labels: { [DIRECTORY_LABEL]: "." } };
+  const files = { "files/code": "code", "files/db/file": "seed" };
+  await node.volumes.create({ ...use, driver: "", options: {}, seed: seedOf(node, files) }, signal);
+  const file = join(node.dir, "site/_data/db/file");
+  const replace = async (zone: string, atMs: number, undo = false): Promise<void> => {
+    const seed = seedOf(node, files, atMs);
+    const [layer = ""] = seed.layers;
+    writeFileSync(
+      join(layer, LIST_ENTRY),
+      await packJson({ ...(await listOfSeed(layer, signal)), replaced: [[zone, true]] }),
+    );
+    await node.hold("task", { ...use, seed, change: FilesChange.create({ atMs }) });
+    await node.volumes.forget("task", signal);
+    await settle(node, atMs, undo);
+  };
+  await replace("/db", 10);
+  writeFileSync(file, "written");
+  await replace("/db", 20, true);
+  assert.deepEqual([readFileSync(file, "utf8"), node.trash()], ["written", []]);
+  await replace("/db", 30);
+  writeFileSync(file, "again");
+  await replace("/", 40);
+  assert.deepEqual(node.trash(), ["site-replaced replaced written", "site replaced code again"]);
+  assert.equal(readFileSync(file, "utf8"), "seed");
+});
+
+test("a renewal keeps the data for a rollback, until the next one moves it to the trash", async (t) => {
+  const node = await TrashNode.start(t);
+  await node.fill("site", "first");
+  const renew = (id: string): Promise<unknown> =>
+    node.volumes.withDirectory(
+      "site",
+      ({ catalog }) => {
+        const request = { isShared: false, isTrial: false, blocker: undefined, volume: catalog.find("site") };
+        const renewal = { id, serviceId: "s", isDue: true };
+        return followRenewal({ catalog, staging: node.volumes.staging }, { ...request, renewal });
+      },
+      signal,
+    );
+  await renew("1");
+  node.write("site", "second");
+  await renew("2");
+  await node.volumes.remove("site", signal);
+  assert.deepEqual(node.trash(), ["site replaced first", "site removed"]);
+});
