@@ -75,7 +75,7 @@ export const TRASH: Feature = {
 export const RELEASE_SNAPSHOTS: Feature = {
   level: 5,
   what: "the snapshots of a release",
-  fields: ["VolumeJob.work.snapshot"],
+  fields: ["VolumeJob.work.snapshot", "StackVersion.snapshots?"],
   otherwise: "refuse",
 };
 

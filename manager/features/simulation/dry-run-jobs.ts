@@ -1,4 +1,4 @@
-// Completes the volume jobs of simulated moves, failovers and conversions, as their nodes would if nothing failed.
+// Completes the volume jobs of simulated moves, failovers, conversions and releases, as their nodes would if nothing failed.
 
 import { type VolumeJob, VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
 import { VolumeDisk, VolumeDisk_State } from "../../../proto/gen/volumes.ts";
@@ -12,7 +12,8 @@ import { storeReports } from "../../mechanisms/volumes/reports.ts";
 /** Returns true if any job finished. */
 export function finishVolumeJobs(tx: WriteTx, isSilent?: (nodeId: string) => boolean): boolean {
   const isFailover = ({ work }: VolumeJob): boolean => work?.$case === "activate" && work.value.awaitsLease === true;
-  if (tx.volumeMoves.count() === 0 && !tx.volumeJobs.all().some((job) => isFailover(job) || isConvertJob(job)))
+  const isSimulated = (job: VolumeJob): boolean => isConvertJob(job) || job.work?.$case === "snapshot";
+  if (tx.volumeMoves.count() === 0 && !tx.volumeJobs.all().some((job) => isFailover(job) || isSimulated(job)))
     return false;
   const responds = (nodeId: string): boolean => isSilent?.(nodeId) !== true;
   const moves = tx.volumeMoves.all().filter((move) => responds(move.sourceNodeId) && responds(move.targetNodeId));
@@ -23,7 +24,7 @@ export function finishVolumeJobs(tx: WriteTx, isSilent?: (nodeId: string) => boo
       (job) =>
         !isFinished(job) &&
         responds(job.nodeId) &&
-        (ofMoves.has(job.id) || isConvertJob(job) || job.work?.$case === "activate"),
+        (ofMoves.has(job.id) || isSimulated(job) || job.work?.$case === "activate"),
     )
     .slice(0, DEFAULTS.transactionChangesMax / 4);
   for (const job of jobs) {

@@ -16,6 +16,7 @@ import type { ReadTx } from "../../persistence/store/tx.ts";
 import { moveAwaitedBy, waitingForMove } from "../../mechanisms/volumes/moves/tasks.ts";
 import { earlierWriters, waitingFor } from "../../mechanisms/volumes/writers.ts";
 import { whyAwaitsFiles } from "../../mechanisms/volumes/sent-files.ts";
+import { whyAwaitsRelease } from "../../mechanisms/volumes/release-holds.ts";
 
 export function reasonFor(view: ReadTx, task: NormalizedTask, now: UnixMs): string {
   const { state, error, message } = task.status;
@@ -59,8 +60,8 @@ function waitsFor(view: ReadTx, task: NormalizedTask, now: UnixMs): string {
   if (move !== undefined) return `${waitingForMove(move)}; it only fetches the image and reserves resources there`;
   const [writer] = service === undefined ? [] : earlierWriters(view, service, task);
   if (writer !== undefined) return waitingFor(writer).reason;
-  const files = whyAwaitsFiles(view, task);
-  if (files !== undefined) return files;
+  const data = whyAwaitsFiles(view, task) ?? whyAwaitsRelease(view, task);
+  if (data !== undefined) return data;
   const predecessor = predecessorOf(view, task);
   if (predecessor !== undefined && task.status.state === TaskState.READY)
     return `it is prepared, and the previous task ${predecessor.id} stops when the update reaches it`;

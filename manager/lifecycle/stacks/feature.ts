@@ -28,12 +28,13 @@ import { deploymentOf } from "./deployments.ts";
 import type { Operations } from "../../operations/blockers.ts";
 import { deploys } from "./rollout/operations.ts";
 import { setStackProtection } from "./protection.ts";
+import { SnapshotPass } from "./data/snapshots.ts";
 
 export function passes(deps: PassBasics & RollbackDeps & NodeReports): StagedPasses {
   const { newId } = deps;
   return {
     // A deploy stores its registry credentials once, and the services need them before their tasks are created.
-    deploys: [new DeployPass(newId, deps), new CredentialsPass(newId), new ReleasePass(newId)],
+    deploys: [new DeployPass(newId, deps), new CredentialsPass(newId), new ReleasePass(newId), new SnapshotPass()],
     expiry: [new ExpiryPass(newId), new DeletionPass(newId)],
   };
 }

@@ -23,6 +23,7 @@ import { isMigrated } from "../../../proto/model/migrated.ts";
 import { exclusiveMounts } from "../../../proto/model/volume/storage.ts";
 import { DeploymentState } from "../../../proto/model/service/stack.ts";
 import { whyAwaitsFiles } from "../volumes/sent-files.ts";
+import { whyAwaitsRelease } from "../volumes/release-holds.ts";
 
 /** The spec defaults to the service's latest. */
 export interface NewTaskOptions {
@@ -101,9 +102,9 @@ function latestSpec({ jobStatus, spec: { task } }: NormalizedService): Normalize
   return { ...task, container: { ...task.container, env: [...task.container.env, ...jobStatus.request.env] } };
 }
 
-/** Whether another task must exit before this one may start, however long that takes. */
+/** Whether the task must wait for another to exit or for its data, however long that takes. */
 export function mustWait(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
-  if (isPlaceholder(task) || whyAwaitsFiles(tx, task) !== undefined) return true;
+  if (isPlaceholder(task) || (whyAwaitsFiles(tx, task) ?? whyAwaitsRelease(tx, task)) !== undefined) return true;
   return stopsBefore(tx, service, task) !== undefined || earlierWriters(tx, service, task).length > 0;
 }
 

@@ -63,7 +63,7 @@ function givesHome(spec: NormalizedServiceSpec, mount: Mount): boolean {
 }
 
 /** Describes the task that the service would now get for this slot. */
-export function nextTaskOf({ id, spec }: NormalizedService, slot: number): VolumeTask {
+export function nextTaskOf({ id, spec }: Pick<NormalizedService, "id" | "spec">, slot: number): VolumeTask {
   return { slot, spec: spec.task, serviceId: id, serviceName: spec.name, serviceLabels: spec.labels };
 }
 

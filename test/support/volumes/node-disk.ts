@@ -91,6 +91,7 @@ export class NodeDisk {
   run(job: VolumeJob): void {
     const { volume, work } = job;
     if (work?.$case === "backup") this.current(volume);
+    else if (work?.$case === "snapshot") for (const name of work.value.volumes) this.current(name);
     else if (work?.$case === "restore") this.#download(volume, work.value);
     else if (work?.$case === "restoreTest") this.#host.backupOptions(volume, work.value.snapshotId);
     else if (work?.$case === "activate") this.#activate(volume, work.value);

@@ -19,6 +19,8 @@ import { settleVariables } from "../variables/record.ts";
 import { postponeDeadline } from "./slow-starts.ts";
 import { removeSettled, settleFiles } from "./settle-files.ts";
 import { settleProtection } from "../protection.ts";
+import { awaitsSnapshots } from "./snapshot-first.ts";
+import { snapshottedStack } from "../data/snapshots.ts";
 
 /** Poll interval without task or service events, to notice timeouts and down nodes. */
 const POLL_MS = 250;
@@ -43,7 +45,8 @@ export class DeployPass implements Pass {
     this.#newId = newId;
   }
 
-  observe({ action, kind, object }: StoreEvent): void {
+  observe(event: StoreEvent): void {
+    const { action, kind, object } = event;
     if (action === "remove" && (kind === "service" || kind === "network" || kind === "secret" || kind === "config")) {
       // The record of the stack's project is deleted with its last object.
       const stack = object.spec.labels[STACK_LABEL];
@@ -51,6 +54,8 @@ export class DeployPass implements Pass {
     }
     // That includes its volumes.
     if (kind === "volume" && object.stack && (action === "remove" || object.missing)) this.#dirty.add(object.stack);
+    const snapshotted = snapshottedStack(event);
+    if (snapshotted !== undefined) this.#dirty.add(snapshotted);
     if (kind === "trashItem" && action !== "update" && object.stack !== "") this.#dirty.add(object.stack);
     if (kind === "deployment" || kind === "stackProject" || kind === "stackProtection") this.#dirty.add(object.stack);
     else if (kind === "volumeJob" && object.work?.$case === "settle") this.#dirty.add(object.work.value.stack);
@@ -100,8 +105,9 @@ function advance(turn: Turn, reach: ReachCheck): UnixMs | null {
   if (hasEnded(deployment)) return clearUp(turn);
   if (deployment.state === DeploymentState.STORING) return turn.isOverdue ? forget(turn) : deployment.deadlineAtMs;
   if (postponeDeadline(turn)) return now + POLL_MS;
-  if (deployment.state === DeploymentState.DEPLOYING) advanceRollout(turn, reach);
-  else if (deployment.state === DeploymentState.REMOVING) {
+  if (deployment.state === DeploymentState.DEPLOYING) {
+    if (!awaitsSnapshots(turn)) advanceRollout(turn, reach);
+  } else if (deployment.state === DeploymentState.REMOVING) {
     settleFiles(turn, { undo: false });
     advanceRemoval(turn);
   } else advanceRollback(turn);
