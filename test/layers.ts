@@ -88,6 +88,7 @@ export const MANAGER_ORDER: readonly string[] = [
     "autoscale",
     "why",
     "volume-backups",
+    "data-rollback",
     "trash",
     "one-off",
     "network-doctor",

@@ -79,6 +79,13 @@ export const RELEASE_SNAPSHOTS: Feature = {
   otherwise: "refuse",
 };
 
+export const DATA_ROLLBACK: Feature = {
+  level: 5,
+  what: "a rollback with data",
+  fields: ["Deployment.rewind?", "StackVersion.undoes?"],
+  otherwise: "refuse",
+};
+
 /** A feature that code refers to (`tx.allows`, `tx.require`) is exported above and must be listed here too. */
 export const FEATURES: readonly Feature[] = [
   MIGRATED_LEVEL,
@@ -90,6 +97,14 @@ export const FEATURES: readonly Feature[] = [
   LIMITED_VIEWERS,
   TRASH,
   RELEASE_SNAPSHOTS,
+  DATA_ROLLBACK,
+  // If an older manager drops them, a rollback with data only has less to choose its snapshots by.
+  {
+    level: 5,
+    what: "the effect of a release",
+    fields: ["StackVersion.keepsServices?", "StackVersion.endedAtMs?"],
+    otherwise: "store",
+  },
   // If an older manager drops them, the data goes to the trash without an author.
   {
     level: 5,

@@ -18,7 +18,8 @@ export const REQUEST_OBJECTS: Readonly<Partial<Record<CallName, (request: never)
   createService: service,
   updateService: service,
   planService: service,
-  deployStack: ({ part }: DeployStackRequest) => [
+  deployStack: ({ options, part }: DeployStackRequest) => [
+    ...(options?.redeploy?.data === undefined ? [] : [["deployment", { rewind: {} }] as const]),
     ...(part?.isProtected === true ? [["stackProtection", {}] as const] : []),
     ...(part?.services ?? []).flatMap(({ renewsVolumes, spec }) =>
       service({

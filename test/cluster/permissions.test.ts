@@ -32,7 +32,7 @@ const VIEWER = words(`version, info, openPast, readPast, diffPast, getCluster, g
   GET /configs/{ref}, GET /swarm, GET /nodes, GET /nodes/{ref}, GET /services, GET /services/{ref}, GET /tasks,
   GET /tasks/{ref}, POST /tsswarm/rpc`);
 const DEPLOYER = words(`createNetwork, removeNetwork, createService, updateService, removeService, steerUpdate,
-  runService, watchRun, getStackImages,
+  runService, watchRun, getStackImages, planDataRollback,
   setRouteMaintenance,  planService, deployStack, removeStack, cancelDeployment, createFile, updateFile, setFile, removeFile, logs, capsules,
   listStackVolumes, removeStackVolume, listVolumes, inspectVolume, removeVolume, listBackupDestinations,
   maintainBackupDestination, GET /volumes, GET /volumes/{ref}, DELETE /volumes/{ref},

@@ -75,6 +75,7 @@ export const DIRECTORIES: Readonly<Record<string, readonly string[]>> = {
   "manager/features/state-backup": [...MANAGER, ...DATA, "http", "security"],
   "manager/features/stats": [...MANAGER, "dashboard", "http"],
   "manager/features/streams": [...MANAGER, "dashboard", "docker", "security", "streams"],
+  "manager/features/data-rollback": [...MANAGER, ...DATA],
   "manager/features/trash": [...MANAGER, ...DATA],
   "manager/features/volume-backups": [...MANAGER, ...DATA],
   "manager/features/whatif": [...MANAGER, "maintenance"],

@@ -10,6 +10,7 @@ import type { Context } from "../context.ts";
 import { type Columns, printList } from "../format/list.ts";
 import { FORMAT_HELP } from "../options.ts";
 import { type StackFlag, addStackFlag, selectStack } from "./here.ts";
+import { count } from "../../../proto/base/text.ts";
 
 interface ListFlags {
   readonly format?: string;
@@ -22,6 +23,7 @@ const COLUMNS: Columns = [
   ["CREATED", "CreatedSince"],
   ["AUTHOR", "Author"],
   ["COMMIT", "Commit"],
+  ["DATA BEFORE", "Snapshots"],
   ["CHANGE", "Change"],
   ["MESSAGE", "Message"],
 ];
@@ -39,15 +41,13 @@ export function addReleases(command: Command, context: Context): void {
 export async function showReleases(context: Context, name: string, flags: ListFlags): Promise<void> {
   const releases = await listReleases(context, { name });
   if (releases.length === 0) throw notFound(`stack ${name} is not deployed: see "tsswarm stack ls"`);
-  printList(
-    context,
-    { rows: releases.map((each) => rowOf(each, context.now())), columns: COLUMNS, id: "Release" },
-    flags,
-  );
+  const hasSnapshots = releases.some(({ snapshottedVolumes }) => snapshottedVolumes.length > 0);
+  const columns = COLUMNS.filter(([, field]) => hasSnapshots || field !== "Snapshots");
+  printList(context, { rows: releases.map((each) => rowOf(each, context.now())), columns, id: "Release" }, flags);
 }
 
 function rowOf(release: Release, nowMs: number): Readonly<Record<string, string>> {
-  const { author, createdAtMs, images, note, number } = release;
+  const { author, createdAtMs, images, note, number, snapshottedVolumes } = release;
   return {
     Release: String(number),
     Status: releaseStatus(release),
@@ -55,6 +55,7 @@ function rowOf(release: Release, nowMs: number): Readonly<Record<string, string>
     CreatedSince: ago(createdAtMs, nowMs),
     Author: author,
     Commit: commitText(release),
+    Snapshots: snapshottedVolumes.length === 0 ? "" : count(snapshottedVolumes.length, "volume"),
     Change: note?.action ?? "deploy",
     Message: note?.message ?? "",
     Images: Object.entries(images)

@@ -18,15 +18,20 @@ import type { DeployFlags } from "./deploy.ts";
 import { type StackFlag, addStackFlag, selectStack } from "./here.ts";
 import { showDeployment } from "./progress.ts";
 import { addConfirmOption } from "../protected-stacks.ts";
+import { dataLossText } from "../../client/operations/release/data.ts";
 
-type Flags = DeployFlags & StackFlag & Pick<StackRollbackRequest, "keep" | "to" | "withSecrets" | "withVariables">;
+type Flags = DeployFlags &
+  StackFlag &
+  Pick<StackRollbackRequest, "before" | "keep" | "to" | "withData" | "withSecrets" | "withVariables">;
 
 export function addRollback(command: Command, context: Context): void {
   addConfirmOption(command, context);
   addReleaseOptions(addStackFlag(command))
+    .option("--before <uint>", "With --with-data, restore the data from just before this release", releaseNumberOf)
     .option("--ignore <list>", 'Use "unavailable" to roll back beside services that are down', collect)
     .option("--keep <list>", "Keep the current files of a writable bind", collect)
     .option("--to <uint>", "Release to restore (default: the last earlier one that succeeded)", releaseNumberOf)
+    .option("--with-data", "Also restore the volumes that have a size, which loses later writes")
     .option("--with-secrets", "Also restore the secrets that the release had")
     .option("--with-variables", "Also restore the stored variables that the release had")
     .argument("[stack]")
@@ -38,9 +43,17 @@ export function addRollback(command: Command, context: Context): void {
         timeoutMs: flags.timeout,
         confirm: confirmUnless(context, flags.yes),
       };
-      const show = ({ steps, to }: StackRollbackPlan): void => {
+      const show = ({ data, steps, to }: StackRollbackPlan): void => {
         const summary = `${planSummary(steps)}${flags.plan === true ? " Nothing was changed." : ""}`;
-        const lines = [`Rollback of stack ${request.name} to release ${to}:`, ...planLines(steps), "", summary];
+        // Without --plan, the question names them.
+        const losses = data === undefined || flags.plan !== true ? [] : [dataLossText(data, context.now()), ""];
+        const lines = [
+          `Rollback of stack ${request.name} to release ${to}:`,
+          ...planLines(steps),
+          "",
+          ...losses,
+          summary,
+        ];
         if (flags.plan === true || flags.quiet !== true) print(context, sanitizeText(lines.join("\n")));
       };
       await showDeployment(

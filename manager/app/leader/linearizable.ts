@@ -65,6 +65,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getStackVersions",
   "listReleases",
   "exportRelease",
+  "planDataRollback",
   "getStackVariables",
   "listRoutes",
   "getRouteCa",

@@ -158,6 +158,7 @@ export function deployerControl(
     async *exportRelease(request, context) {
       yield* control.exportRelease(stack(request), context);
     },
+    planDataRollback: async (request, context) => control.planDataRollback(stack(request), context),
     getStackImages: async (request, context) => {
       const grant = { kind: "images-from", value: request.stack } as const;
       if (!ownsStack(user, request.stack)) requireGrant(user, `deploy the images of stack ${request.stack}`, grant);

@@ -78,6 +78,10 @@ function checkEvent(review: Review, event: StoreEvent): void {
     case "deploymentStep":
       requireDeployment(event.object.deploymentId);
       break;
+    case "volumeRestore":
+    case "volumeJob":
+      checkRewind(review, event);
+      break;
     case "revision":
     case "fileVersion":
       checkDependent(review, event);
@@ -98,6 +102,15 @@ function checkEvent(review: Review, event: StoreEvent): void {
     default:
       review.adminOnly(`changing a ${event.kind}`);
   }
+}
+
+/** Only a rollback with data begins restores here, and it admits only the volumes with its stack's label. */
+function checkRewind(review: Review, event: StoreEvent & { readonly kind: "volumeJob" | "volumeRestore" }): void {
+  const { deployments, volumeRestores } = review.view;
+  const restore = event.kind === "volumeJob" ? volumeRestores.get(event.object.ownerId) : event.object;
+  const deployment = event.action === "create" ? deployments.get(restore?.groupId ?? "") : undefined;
+  if (deployment?.rewind === undefined) review.adminOnly(`changing a ${event.kind}`);
+  else requireStack(review.user, deployment.stack);
 }
 
 /** Revisions and contents are written only together with their owner, which is checked itself. */

@@ -20,6 +20,7 @@ import { type Mask, each, maskOf, omitted } from "./mask.ts";
 import { clusterSpec, fileSpec, ipam, networkSpec, nodeSpec, platform, resources, serviceSpec } from "./specs.ts";
 import { progressText, reasonMask } from "./text.ts";
 import { withoutCause } from "../../../proto/model/users/hidden.ts";
+import type { Rewind } from "../../../proto/gen/release-data.ts";
 
 export const meta: Mask<Objects.Meta> = maskOf<Objects.Meta>()(["version", "createdAtMs", "updatedAtMs"], {});
 
@@ -203,7 +204,12 @@ export const deployment: Mask<Deployment> = maskOf<Deployment>()(
     ...(["id", "stack", "number", "requestId", "author", "isRemoval", "state", "timeoutMs", "deadlineAtMs"] as const),
     ...(["hasDefaultTimeout", "noRollback", "failedTaskId"] as const),
   ],
-  { meta, reason: progressText, why: reasonMask },
+  {
+    meta,
+    reason: progressText,
+    why: reasonMask,
+    rewind: maskOf<Rewind>()(["phase", "to", "before", "volumes", "wasMismatched"], {}),
+  },
 );
 
 export const step: Mask<DeploymentStep> = maskOf<DeploymentStep>()(

@@ -132,6 +132,7 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
             "isRunning",
             "revertedBy",
             "isRollbackTarget",
+            "snapshottedVolumes",
             "images",
           ],
           { note: maskOf<ReleaseNote>()(["action", "message", "commit", "isDirty"], {}) },

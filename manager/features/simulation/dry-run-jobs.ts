@@ -8,11 +8,12 @@ import { sizedOptions } from "../../../proto/model/volume/sized.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";
 import { isConvertJob } from "../../mechanisms/volumes/conversion/jobs.ts";
 import { storeReports } from "../../mechanisms/volumes/reports.ts";
+import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
 
 /** Returns true if any job finished. */
 export function finishVolumeJobs(tx: WriteTx, isSilent?: (nodeId: string) => boolean): boolean {
   const isFailover = ({ work }: VolumeJob): boolean => work?.$case === "activate" && work.value.awaitsLease === true;
-  const isSimulated = (job: VolumeJob): boolean => isConvertJob(job) || job.work?.$case === "snapshot";
+  const isSimulated = (job: NormalizedVolumeJob): boolean => isConvertJob(job) || job.work?.$case === "snapshot";
   if (tx.volumeMoves.count() === 0 && !tx.volumeJobs.all().some((job) => isFailover(job) || isSimulated(job)))
     return false;
   const responds = (nodeId: string): boolean => isSilent?.(nodeId) !== true;

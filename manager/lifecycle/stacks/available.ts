@@ -63,7 +63,9 @@ export function checkAvailable(draft: Draft, reports: NodeReports, now: UnixMs):
     const after = normalizeServiceSpec(step.service ?? service?.spec);
     checkKeepsLogin(step, after, pruned);
     const obstacles = service === undefined ? [] : obstaclesOf(service);
-    const shortfall = service && shortfallOf(real, step, service);
+    // A rollback with data restarts every service, and may be the repair of any.
+    const isRestarted = draft.redeploy?.data !== undefined && !isIgnored;
+    const shortfall = service === undefined || isRestarted ? undefined : shortfallOf(real, step, service);
     const troubles = obstacles.map((each) => ({
       text: `${stepTitle(step)} cannot be reached: ${each.text}`,
       isCertain: outlasts(each, after, scope),
@@ -71,7 +73,7 @@ export function checkAvailable(draft: Draft, reports: NodeReports, now: UnixMs):
     if (shortfall !== undefined) troubles.unshift(shortfall);
     const trouble = troubles.find(({ isCertain }) => isCertain) ?? troubles[0];
     if (trouble !== undefined && isIgnored) draft.warnings.push(asWarning("unavailable-ignored", trouble.text));
-    else if (trouble?.isCertain === true)
+    else if (trouble?.isCertain === true && !isRestarted)
       throw preconditionError(
         `nothing was changed, because ${trouble.text}\nTo deploy anyway, add --ignore ${IGNORE_UNAVAILABLE}.`,
       );

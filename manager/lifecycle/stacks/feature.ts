@@ -51,7 +51,7 @@ export function handlers(deps: StackDeps): FeatureHandlers {
     cancelDeployment: (request, context) => cancelDeployment(deps, request, context),
     watchDeployment: (request, { signal }) => watchDeployment(store, request, signal),
     getStackVersions: asHandler((request) => getStackVersions(store.view(), request)),
-    listReleases: paged(deps.clock, (request) => listReleases(store.view(), request)),
+    listReleases: paged(deps.clock, (request) => listReleases(store.view(), request, deps.clock.now())),
     exportRelease: paged(deps.clock, (request) => exportRelease(deps, store.view(), request)),
     getStackImages: asHandler((request) => stackImages(store.view(), request)),
     getStackVariables: asHandler((request) => getStackVariables(store.view(), request)),

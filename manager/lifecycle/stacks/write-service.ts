@@ -86,7 +86,9 @@ export function writeService(writer: Writer, step: NormalizedStep): NormalizedSt
     if (carried.some((sent) => sentFiles.some((each) => isSameChange(each, sent))))
       tx.deploymentSteps.update(withRollbackSpec(tx, other));
   }
-  const service = before === undefined ? created(writer, step, spec) : unpaused(tx, withSpec(tx, before, spec));
+  // On restored data, a failing service must not return to the later spec by itself. A rollback is never rolled back.
+  const change = writer.deployment.rewind === undefined ? withSpec : withEarlierSpec;
+  const service = before === undefined ? created(writer, step, spec) : unpaused(tx, change(tx, before, spec));
   takeClaims(writer, service, ({ state }) => state === StepState.WAITING);
   checkAgainstCluster(tx, { id: service.id, spec }, before);
   const written = takeMaintenanceMode(tx, writer.deployment.id, step.halts === true ? halted(service) : service);

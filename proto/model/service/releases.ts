@@ -3,7 +3,7 @@
 import type { StackVersion } from "../../gen/stack-versions.ts";
 import { Outcome } from "./stack-versions.ts";
 
-type Entry = Pick<StackVersion, "deploymentId" | "number" | "outcome" | "restores" | "services">;
+type Entry = Pick<StackVersion, "deploymentId" | "number" | "outcome" | "restores" | "services" | "snapshots">;
 
 export const RELEASES_MAX = 10;
 export const MESSAGE_LENGTH_MAX = 200;
@@ -51,7 +51,11 @@ export function originOf({ number, restores }: Entry): number {
 export function retainedOf<T extends Entry>(releases: readonly T[]): readonly T[] {
   // One in progress does not count yet, because its rollback may need all the others.
   const counted = releases.filter(({ outcome }) => outcome !== Outcome.DEPLOYING);
-  const needed = [runningOf(counted), currentOf(counted), rollbackTargetOf(counted)];
+  const current = currentOf(counted);
+  // Only the first failure's snapshots show the data before any of them.
+  const failures = counted.slice(0, current === undefined ? 0 : counted.indexOf(current));
+  const first = failures.findLast(({ snapshots }) => snapshots !== undefined);
+  const needed = [runningOf(counted), current, rollbackTargetOf(counted), first];
   return releases.filter((each) => counted.indexOf(each) < RELEASES_MAX || needed.includes(each));
 }
 

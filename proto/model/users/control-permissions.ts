@@ -110,6 +110,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   cancelDeployment: ["deploy", "stack cancel", "stacks"],
   getStackVersions: ["deploy", "stack config --deployed", "stacks"],
   listReleases: "view",
+  planDataRollback: ["deploy", "rollback --with-data", "stacks"],
   exportRelease: ["deploy", "rollback", "stacks"],
   getStackImages: ["deploy", "up --from", "stacks"],
   getStackVariables: ["deploy", "env ls", "stacks"],

@@ -5,6 +5,7 @@ import { retry } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import type { PreparedStack } from "../stack/prepare.ts";
 import { withComparedFiles } from "./files.ts";
+import type { DataRollbackPlan } from "../../../../proto/gen/release-data.ts";
 
 interface ExportRequest {
   readonly name: string;
@@ -12,12 +13,14 @@ interface ExportRequest {
   readonly rollbackTo?: number | undefined;
   readonly withSecrets?: boolean | undefined;
   readonly keep?: readonly string[] | undefined;
+  /** Set for a rollback with data. */
+  readonly data?: DataRollbackPlan | undefined;
 }
 
 /** The deploy fails if another command changes the stack first. */
 export async function exportRelease(
   client: OperationClient,
-  { name, keep = [], rollbackTo, withSecrets = false }: ExportRequest,
+  { data, name, keep = [], rollbackTo, withSecrets = false }: ExportRequest,
   onProgress: OnProgress,
 ): Promise<PreparedStack> {
   const control = await client.control();
@@ -29,6 +32,15 @@ export async function exportRelease(
   );
   reportWarnings(onProgress, warnings);
   const stack = { ...objects, name };
-  const spec = redeploy?.isRollback === true ? await withComparedFiles(client, stack, redeploy.release) : stack;
-  return { spec, redeploy, source: source.length === 0 ? undefined : source, unchecked: [] };
+  const rewound = data?.volumes.map((volume) => volume.name) ?? [];
+  const spec =
+    redeploy?.isRollback === true
+      ? await withComparedFiles(client, stack, { release: redeploy.release, rewound })
+      : stack;
+  return {
+    spec,
+    redeploy: redeploy && { ...redeploy, data },
+    source: source.length === 0 ? undefined : source,
+    unchecked: [],
+  };
 }

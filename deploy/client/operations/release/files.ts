@@ -24,13 +24,19 @@ const FILES_SHOWN_MAX = 10;
 interface Comparison {
   readonly stack: string;
   readonly release: number;
+  /** The volumes whose data is rolled back too. What the services have changed in them since is then no conflict. */
+  readonly rewound: readonly string[];
   /** In the rollback's services, and in those that run now. */
   readonly mounts: readonly Mount[];
   readonly deployed: readonly Mount[];
 }
 
 /** Throws FailedPrecondition if a service has changed a file too, or if its earlier version is not stored. */
-export async function withComparedFiles(client: OperationClient, spec: StackSpec, release: number): Promise<StackSpec> {
+export async function withComparedFiles(
+  client: OperationClient,
+  spec: StackSpec,
+  rollback: Pick<Comparison, "release" | "rewound">,
+): Promise<StackSpec> {
   const { name: stack } = spec;
   const services = spec.services.map((service) => ({ ...service, spec: normalizeServiceSpec(service.spec) }));
   const mounts = services.flatMap((service) => service.spec.task.container.mounts);
@@ -38,7 +44,7 @@ export async function withComparedFiles(client: OperationClient, spec: StackSpec
   const { files, volumes } = await directoryVolumes(client, stack);
   const running = (await deployedServices(client, stack)).map((service) => service.spec);
   const deployed = running.flatMap(({ task }) => task.container.mounts);
-  const comparison = { stack, release, mounts, deployed };
+  const comparison = { ...rollback, stack, mounts, deployed };
   for (const copy of changedCopies(files)) checkFile(copy, comparison);
   const untouched = new Map<string, readonly string[]>();
   for (const volume of volumes) untouched.set(volume.name, await untouchedIn(client, volume, comparison));
@@ -89,7 +95,7 @@ async function untouchedIn(
   volume: DirectoryVolume,
   comparison: Comparison,
 ): Promise<readonly string[]> {
-  const { deployed, mounts, release, stack } = comparison;
+  const { deployed, mounts, release, rewound, stack } = comparison;
   const { name, nodeIds, path } = volume;
   const restored = mounts.filter((mount) => mount.source === name && isRestored(mount, comparison));
   const [mount] = restored;
@@ -113,7 +119,7 @@ async function untouchedIn(
     throw preconditionError(
       `the cluster does not have what release ${release} had in ${path} (${listed("missing")}): check that out and run "tsswarm up", or ${keep}`,
     );
-  if (answers.some(({ conflicts }) => conflicts.length > 0))
+  if (!rewound.includes(name) && answers.some(({ conflicts }) => conflicts.length > 0))
     throw preconditionError(
       `${path} has files that changed both since release ${release} and in volume ${name} (${listed("conflicts")}): ` +
         `${keep}; unless it is a database, name single files with that flag instead`,

@@ -1,6 +1,6 @@
-// Returns all of a stack's services to an earlier release, as one deploy.
+// Returns all of a stack's services to an earlier release, and on request its data, as one deploy.
 
-import { preconditionError } from "../../../../proto/base/errors.ts";
+import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
 import type { PlannedStep } from "../../../../proto/gen/stacks.ts";
 import { Action } from "../../../../proto/model/service/stack.ts";
@@ -10,6 +10,9 @@ import { type StackDeployRequest, deployStack, planStack } from "../stack/deploy
 import type { StackEvent, StackResult } from "../stack/wait.ts";
 import { rollbackVariables } from "../variables/rollback.ts";
 import { exportRelease } from "./export.ts";
+import { dataLossText, planData } from "./data.ts";
+import { ask } from "../stack/ask.ts";
+import type { DataRollbackPlan } from "../../../../proto/gen/release-data.ts";
 
 export interface StackRollbackRequest extends Pick<
   StackDeployRequest,
@@ -17,6 +20,10 @@ export interface StackRollbackRequest extends Pick<
 > {
   /** The default is the last earlier release that succeeded and was not rolled back. */
   readonly to?: number | undefined;
+  /** Also returns the volumes to just before the release that followed `to`. It needs `confirm`. */
+  readonly withData?: boolean | undefined;
+  /** With `withData`, the release whose writes are the first to go. `to` then defaults to the one that ran before it. */
+  readonly before?: number | undefined;
   /** Also restores the contents that the stack's secrets had. */
   readonly withSecrets?: boolean | undefined;
   /** Also restores the stored variables that the release had, and the secrets that are made from them. */
@@ -30,6 +37,8 @@ export interface StackRollbackPlan {
   readonly steps: readonly PlannedStep[];
   /** What the rollback would ask about. */
   readonly dataChanges?: string;
+  /** Set for a rollback with data. */
+  readonly data?: DataRollbackPlan;
 }
 
 /** Changes nothing. Throws FailedPrecondition if the rollback would change nothing either. */
@@ -49,6 +58,7 @@ export async function rollbackStack(
 ): Promise<StackResult> {
   const { deploy, plan } = await planned(client, request, onProgress, () => undefined);
   onProgress(plan);
+  if (plan.data !== undefined) await ask(request, dataLossText(plan.data, client.now()));
   return deployStack(client, deploy, onProgress);
 }
 
@@ -59,8 +69,14 @@ async function planned(
   onProgress: OnProgress,
   onPlanWarning: OnProgress = onProgress,
 ): Promise<{ readonly deploy: StackDeployRequest; readonly plan: StackRollbackPlan }> {
-  const { name } = request;
-  const prepared = await exportRelease(client, { ...request, rollbackTo: request.to ?? 0 }, onProgress);
+  const { before, name, withData = false } = request;
+  if (before !== undefined && !withData) throw invalid("--before chooses the data, so it needs --with-data");
+  const data = withData ? await planData(client, { stack: name, to: request.to ?? 0, before: before ?? 0 }) : undefined;
+  const prepared = await exportRelease(
+    client,
+    { ...request, data, rollbackTo: data?.to ?? request.to ?? 0 },
+    onProgress,
+  );
   const to = prepared.redeploy?.release ?? 0;
   const deploy = {
     ...request,
@@ -70,6 +86,7 @@ async function planned(
   const plan = await planStack(client, deploy, (event) =>
     event.kind === "warning" ? onPlanWarning(event) : undefined,
   );
+  if (data !== undefined) return { deploy, plan: { ...plan, kind: "rollback-planned", to, data } };
   if (deploy.variablesChange.variables === undefined && plan.steps.every(({ action }) => action === Action.KEEP))
     throw preconditionError(
       `stack ${name} already runs the services of release ${to}, and a rollback keeps the current secrets and variables: ` +

@@ -15,6 +15,7 @@ export function progressLines(
 ): readonly string[] {
   if (event.kind === "step-planned") return actionLines(event.step);
   if (event.kind === "step") return stepLines(event.step, { before: event.before, quiet });
+  if (event.kind === "data-restored") return event.volumes.map((name) => `Restored volume ${name}`);
   if (quiet || event.kind === "accepted") return [];
   if (event.kind === "expiry") return [expiryLine(event)];
   if (event.kind === "files-stored") return [`Sent ${event.path} (${printBytes(event.bytes)})`];

@@ -24,6 +24,8 @@ import { reportOutput } from "../task/last-output.ts";
 import type { FilesStored } from "../up/types.ts";
 import type { ExpiryEvent } from "./expiry.ts";
 import { printDuration } from "../../../../proto/base/units.ts";
+import type { Rewind } from "../../../../proto/gen/release-data.ts";
+import { RewindPhase } from "../../../../proto/model/service/release-data.ts";
 
 const NAMES_MAX = 5;
 
@@ -38,6 +40,7 @@ export type StackEvent =
   | { readonly kind: "accepted" }
   | { readonly kind: "step-planned"; readonly step: DeploymentStep }
   | { readonly kind: "step"; readonly step: DeploymentStep; readonly before: DeploymentStep | undefined }
+  | { readonly kind: "data-restored"; readonly volumes: readonly string[] }
   | { readonly kind: "rolling-back"; readonly deployment: Deployment }
   | {
       readonly kind: "deployed";
@@ -132,14 +135,24 @@ export async function followDeployment(
 
 export function deploymentError(
   client: OperationClient,
-  { isRemoval, reason, stack, state }: Deployment,
+  { isRemoval, reason, rewind, stack, state }: Deployment,
   { changed = true, warnings = [] }: { readonly changed?: boolean; readonly warnings?: readonly WarningText[] } = {},
 ): SwarmError {
   const undone = state === DeploymentState.ROLLED_BACK ? "was rolled back" : "is partly deployed";
-  const outcome = changed ? undone : "is unchanged";
+  const outcome = rewind !== undefined ? rewindOutcome(rewind, stack) : changed ? undone : "is unchanged";
   const what = isRemoval ? `Failed to remove some resources from stack: ${stack}\n` : `stack ${stack} ${outcome}: `;
   const message = [withBackupAges(what + reason, client.now()), ...warnings].join("\n");
   return new SwarmError("FailedPrecondition", message, { reason: because("deployment-failed", { stack }) });
+}
+
+function rewindOutcome({ before, phase, to }: Rewind, stack: string): string {
+  if (phase === RewindPhase.ABANDONED) return "keeps its services and its data";
+  if (phase === RewindPhase.RESTORED)
+    return `has the services of release ${to} and the data from before release ${before}, but its rollback did not complete`;
+  const fix = `"tsswarm rollback --with-data ${stack}"`;
+  return phase === RewindPhase.MISMATCHED
+    ? `is only partly rolled back, and stays stopped until you run ${fix} again or deploy it`
+    : "may be partly rolled back";
 }
 
 /** The managers end a deploy at its timeout or failure, unless that would interrupt a task that may be migrating. */
@@ -180,11 +193,14 @@ export async function watchSteps(
       }
       const resultOf = (current: Deployment): StackResult => {
         const all = [...known.values()];
-        return { deployment: current, warnings, steps: all, changed: all.some(({ action }) => action !== Action.KEEP) };
+        const changed = current.rewind !== undefined || all.some(({ action }) => action !== Action.KEEP);
+        return { deployment: current, warnings, steps: all, changed };
       };
       const isHeld = leavesHeldRollback && known.values().some(({ why }) => isReason(why, "rollback-held"));
       if (deployment === undefined)
         return isHeld && last?.state === DeploymentState.ROLLING_BACK ? resultOf(last) : undefined;
+      if (deployment.rewind?.phase === RewindPhase.RESTORED && last?.rewind?.phase !== RewindPhase.RESTORED)
+        onProgress({ kind: "data-restored", volumes: deployment.rewind.volumes });
       if (detach || hasEnded(deployment)) return resultOf(deployment);
       if (deployment.state === DeploymentState.ROLLING_BACK && last?.state !== deployment.state)
         onProgress({ kind: "rolling-back", deployment });

@@ -84,7 +84,10 @@ function record(tx: WriteTx, job: NormalizedVolumeJob, limit: number): boolean {
   tx.volumeJobs.remove(job.id);
   if (release?.snapshots === undefined || !hasSucceeded(job) || job.work?.$case !== "snapshot") return true;
   const taken = job.work.value.volumes;
-  const volumes = release.snapshots.volumes.map((each) => ({ ...each, isTaken: each.isTaken || taken.includes(each.name) }));
+  const volumes = release.snapshots.volumes.map((each) => ({
+    ...each,
+    isTaken: each.isTaken || taken.includes(each.name),
+  }));
   tx.stackVersions.update({ ...release, snapshots: { ...release.snapshots, volumes } });
   return true;
 }

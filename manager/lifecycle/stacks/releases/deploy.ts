@@ -59,10 +59,15 @@ export function addRelease(tx: WriteTx, draft: Draft, deploy: Deploy): void {
     );
   const running = runningOf(releases);
   const isSame = running?.outcome === Outcome.COMPLETE && Buffer.compare(running.source, files.source) === 0;
-  if (isSame && draft.steps.every(({ step }) => step.action === Action.KEEP)) return;
+  const undoes = redeploy?.data?.before;
+  const keepsServices = undoes === undefined && draft.steps.every(({ step }) => step.action === Action.KEEP);
+  if (isSame && keepsServices) return;
   const { commit = "", isDirty = false } = (options.note?.commit || redeploy?.isPromotion ? options : base)?.note ?? {};
   const restored = redeploy?.isRollback === true ? base : undefined;
-  const action = restored === undefined ? (options.note?.action ?? "stack deploy") : `rollback to ${restored.number}`;
+  const action =
+    restored === undefined
+      ? (options.note?.action ?? "stack deploy")
+      : `rollback to ${restored.number}${undoes === undefined ? "" : ` with the data from before ${undoes}`}`;
   const release = StackVersion.create({
     ...nextPlace(tx, stack, tx.atMs),
     id: releaseIdOf(id),
@@ -71,6 +76,8 @@ export function addRelease(tx: WriteTx, draft: Draft, deploy: Deploy): void {
     author,
     note: { message: options.note?.message ?? "", action, commit, isDirty },
     restores: restored && originOf(restored),
+    undoes,
+    keepsServices: keepsServices || undefined,
   });
   tx.stackVersions.create(
     withMeta({ ...release, ...files, services: plannedServices(tx, draft, deploy.stack, running?.services) }),

@@ -15,6 +15,8 @@ import { deployedServices } from "../../../persistence/store/lookups.ts";
 import { revisionsIn, revisionsOf } from "../../../persistence/store/revisions.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { belongsTo } from "../../services/ownership/stack-members.ts";
+import type { UnixMs } from "../../../../proto/base/clock.ts";
+import { snapshottedVolumes } from "../../../../proto/model/service/release-data.ts";
 
 /** The accepted releases, newest first, with the outcomes of deployments that the leader has yet to record. */
 export function releasesOf(view: ReadTx, stack: string): readonly NormalizedStackVersion[] {
@@ -70,7 +72,17 @@ export function servicesOf(
   }));
 }
 
-export function* listReleases(view: ReadTx, { stack }: ListReleasesRequest): Generator<ListReleasesResponse> {
+/** The revisions that the release's own deployment wrote. One that failed early lacks those of its later steps. */
+export function writtenRevisions(view: ReadTx, release: NormalizedStackVersion): readonly NormalizedRevision[] {
+  // The ID of such a revision begins with that of its step, and so with that of the deployment.
+  return [...revisionsIn(view, release).values()].filter(({ id }) => id.startsWith(`${release.deploymentId}-`));
+}
+
+export function* listReleases(
+  view: ReadTx,
+  { stack }: ListReleasesRequest,
+  now: UnixMs,
+): Generator<ListReleasesResponse> {
   const stacks = stack === "" ? new Set(view.stackVersions.all().map((each) => each.stack)) : [stack];
   const listed = [...stacks].flatMap((name) => {
     const releases = releasesOf(view, name);
@@ -87,6 +99,7 @@ export function* listReleases(view: ReadTx, { stack }: ListReleasesRequest): Gen
         isRunning: each === running,
         revertedBy: reverterOf(releases, each)?.number ?? 0,
         isRollbackTarget: each === target,
+        snapshottedVolumes: snapshottedVolumes(each, now),
         images: Object.fromEntries(
           revisionsIn(view, each)
             .values()

@@ -8,7 +8,7 @@ import { retainedOf, runningOf } from "../../../../proto/model/service/releases.
 import { type NormalizedStackVersion, Outcome } from "../../../../proto/model/service/stack-versions.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { revisionsIn, surplusRevisions } from "../../../persistence/store/revisions.ts";
-import type { ReadTx } from "../../../persistence/store/tx.ts";
+import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { membersOf } from "../../services/ownership/stack-members.ts";
 import { deploymentOf, newestDeployment } from "../deployments.ts";
 import { isChanging } from "../project/record.ts";
@@ -62,7 +62,12 @@ function isAheadOfTasks(view: ReadTx, [release, ...older]: readonly NormalizedSt
       const version = view.services.get(serviceId)?.specVersion;
       return !view.tasks
         .byService(serviceId)
-        .some((task) => task.specVersion === version && task.meta.createdAtMs >= meta.createdAtMs && task.desiredState !== TaskState.READY);
+        .some(
+          (task) =>
+            task.specVersion === version &&
+            task.meta.createdAtMs >= meta.createdAtMs &&
+            task.desiredState !== TaskState.READY,
+        );
     });
 }
 
@@ -82,11 +87,11 @@ function upToDate({ newId, tx }: Run, stack: string): readonly NormalizedStackVe
 
 /** What other commands changed during a deploy is part of its release. */
 function withResult(
-  view: ReadTx,
+  view: WriteTx,
   release: NormalizedStackVersion,
   live: readonly NormalizedRevision[],
 ): NormalizedStackVersion {
   if (release.outcome === view.stackVersions.get(release.id)?.outcome) return release;
   const services = release.outcome === Outcome.COMPLETE ? servicesOf(live, release.services) : release.services;
-  return { ...release, services, state: stateOf(live) };
+  return { ...release, services, state: stateOf(live), endedAtMs: view.atMs };
 }

@@ -67,6 +67,7 @@ import { subject } from "../../../operations/source.ts";
 import { slowStartsOf } from "../rollout/slow-starts.ts";
 import { renewalLosses } from "../plan/renewals.ts";
 import { protectByDeploy } from "../protection.ts";
+import { beginRewind, rewindOf } from "../data/begin-rewind.ts";
 
 export interface StackDeps extends ServiceDeps, NodeQueryDeps {
   readonly operations: Operations;
@@ -172,6 +173,8 @@ export async function* deployStack(
       if (variables !== undefined)
         putVariables(tx, { ...info, variables, revision: info.id, deploymentId: info.id, user: limitedUser(context) });
       checkOthers(tx);
+      const { data } = options.redeploy ?? {};
+      if (data !== undefined) beginRewind(tx, data, { ...info, newId: () => newId(deps.random) });
       putExpiry(tx, stack.name, plannedExpiry(tx, deploy, tx.atMs));
       if (sent.isProtected === true) protectByDeploy(tx, info);
     };
@@ -181,6 +184,7 @@ export async function* deployStack(
         checkProject(tx, claim);
         checkIdle(deps, tx, stack.name);
         checkRelease(tx, options);
+        const rewind = rewindOf(tx, options);
         deps.admitStack?.(tx, draft);
         checkOthers(tx);
         checkConfirmed(changesIn(tx), options.dataChanges);
@@ -193,7 +197,7 @@ export async function* deployStack(
           isByDeployer: deps.admitStack !== undefined,
         });
         const hasDefaultTimeout = options.timeoutMs === 0 ? true : undefined;
-        return { deployment: { ...deployment, timeoutMs, hasDefaultTimeout }, steps: draft.steps };
+        return { deployment: { ...deployment, timeoutMs, hasDefaultTimeout, rewind }, steps: draft.steps };
       },
       accept,
     ).catch(leaveToCaller);

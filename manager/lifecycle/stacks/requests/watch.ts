@@ -20,6 +20,7 @@ import type { Store } from "../../../persistence/store/store.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { committedChanges } from "../../../mechanisms/calls/changes.ts";
 import { deploymentOf, stepsOf } from "../deployments.ts";
+import { dataAdvice } from "../data/advice.ts";
 
 const WARNINGS_MAX = 100;
 
@@ -70,7 +71,8 @@ function* messages(
     backups: undefined,
   }));
   for (const steps of batchesOf(brief, DeploymentStep)) yield { steps, deployment: undefined, warnings: [] };
-  if (deployment !== undefined) yield { steps: [], deployment, warnings: undoneSchedules(view, deployment) };
+  if (deployment !== undefined)
+    yield { steps: [], deployment, warnings: [...undoneSchedules(view, deployment), ...dataAdvice(view, deployment)] };
 }
 
 /** Warns of the backup schedules that the rollback of a deployment ends. */

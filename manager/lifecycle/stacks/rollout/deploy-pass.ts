@@ -21,6 +21,10 @@ import { removeSettled, settleFiles } from "./settle-files.ts";
 import { settleProtection } from "../protection.ts";
 import { awaitsSnapshots } from "./snapshot-first.ts";
 import { snapshottedStack } from "../data/snapshots.ts";
+import { abortRewind, advanceRewind, finishRewind } from "./rewind.ts";
+import { replaceOutdated } from "./rewind-tasks.ts";
+import { RewindPhase } from "../../../../proto/model/service/release-data.ts";
+import { latestRewind } from "../../../mechanisms/volumes/release-holds.ts";
 
 /** Poll interval without task or service events, to notice timeouts and down nodes. */
 const POLL_MS = 250;
@@ -101,17 +105,31 @@ export class DeployPass implements Pass {
 /** Returns the time of the next check. */
 function advance(turn: Turn, reach: ReachCheck): UnixMs | null {
   const { deployment, now } = turn;
+  const { rewind } = deployment;
   if (deployment.state !== DeploymentState.DEPLOYING) reach.forget(deployment.id);
   if (hasEnded(deployment)) return clearUp(turn);
   if (deployment.state === DeploymentState.STORING) return turn.isOverdue ? forget(turn) : deployment.deadlineAtMs;
   if (postponeDeadline(turn)) return now + POLL_MS;
-  if (deployment.state === DeploymentState.DEPLOYING) {
-    if (!awaitsSnapshots(turn)) advanceRollout(turn, reach);
-  } else if (deployment.state === DeploymentState.REMOVING) {
+  if (deployment.state === DeploymentState.DEPLOYING) deploy(turn, reach);
+  else if (deployment.state === DeploymentState.REMOVING) {
     settleFiles(turn, { undo: false });
     advanceRemoval(turn);
-  } else advanceRollback(turn);
+  } else if (rewind?.phase === RewindPhase.RESTORING) abortRewind(turn, rewind);
+  else if (rewind?.phase === RewindPhase.RESTORED) finishRewind(turn);
+  else advanceRollback(turn);
   return now + POLL_MS;
+}
+
+/** A rollback with data takes no snapshots, because the trash keeps what it replaces. */
+function deploy(turn: Turn, reach: ReachCheck): void {
+  const { rewind } = turn.deployment;
+  if (rewind === undefined) {
+    if (!awaitsSnapshots(turn)) advanceRollout(turn, reach);
+  } else if (rewind.phase === RewindPhase.RESTORING) advanceRewind(turn, rewind);
+  else {
+    advanceRollout(turn, reach);
+    replaceOutdated(turn);
+  }
 }
 
 function clearUp(turn: Turn): UnixMs | null {
@@ -121,6 +139,9 @@ function clearUp(turn: Turn): UnixMs | null {
   const deferred = isNewest ? turn.steps().filter(({ state }) => state === StepState.DEFERRED) : [];
   for (const step of deferred) release(turn, step);
   if (deferred.length > 0) return now + DEFERRED_POLL_MS;
+  // This record is what keeps the stack's tasks from starting.
+  const isMismatched = deployment.rewind?.phase === RewindPhase.MISMATCHED;
+  if (isMismatched && latestRewind(tx, deployment.stack)?.id === deployment.id) return null;
   const until = deployment.meta.updatedAtMs + (isSuperseded(tx, deployment) ? OLDER_RETENTION_MS : NEWEST_RETENTION_MS);
   return until > now ? until : forget(turn);
 }

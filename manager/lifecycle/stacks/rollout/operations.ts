@@ -18,6 +18,7 @@ import {
 } from "../../../operations/source.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { slowStartText, slowStartsOf } from "./slow-starts.ts";
+import { RewindPhase } from "../../../../proto/model/service/release-data.ts";
 
 const STEPS_NAMED_MAX = 3;
 
@@ -35,8 +36,9 @@ export const deploys: OperationSource = {
       .map((each) => ({ ...described(each), outcome: outcomeOf(each) })),
 };
 
-function described({ author, id, isRemoval, meta, stack }: NormalizedDeployment): Described {
-  const summary = `stack ${stack} is being ${isRemoval ? "removed" : "deployed"} by ${author}`;
+function described({ author, id, isRemoval, meta, rewind, stack }: NormalizedDeployment): Described {
+  const what = isRemoval ? "removed" : rewind === undefined ? "deployed" : "rolled back with its data";
+  const summary = `stack ${stack} is being ${what} by ${author}`;
   return { key: id, subjects: [subject("stack", stack)], summary, author, startedAtMs: meta.createdAtMs };
 }
 
@@ -46,7 +48,8 @@ function running(view: ReadTx, deployment: NormalizedDeployment): Running {
     .byDeployment(id)
     .filter((step) => step.state === DeploymentStep_State.STARTED || step.state === DeploymentStep_State.UNDOING);
   const names = steps.length === 0 ? "" : shortList(steps.map(stepTitle), STEPS_NAMED_MAX);
-  const usual = state === DeploymentState.ROLLING_BACK ? `the rollback of ${names || "the stack"}` : names;
+  const ofSteps = state === DeploymentState.ROLLING_BACK ? `the rollback of ${names || "the stack"}` : names;
+  const usual = deployment.rewind?.phase === RewindPhase.RESTORING ? "the restore of its volumes" : ofSteps;
   const [slow] = slowStartsOf(view, deployment);
   const isCancellable = state === DeploymentState.DEPLOYING || state === DeploymentState.ROLLING_BACK;
   return {

@@ -15,7 +15,8 @@ import { applyStep } from "../apply.ts";
 import { rollBackService } from "../write-service.ts";
 import { liveService } from "../../../persistence/store/lookups.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
-import { type Turn, attempt, currentStep, write } from "./turn.ts";
+import { type Turn, attempt, currentStep, updateDeployment, write } from "./turn.ts";
+import { withDeploymentState } from "../deployments.ts";
 
 /**
  * Whether the step prunes a service that may have a port of another. A service gives up a published port to the step
@@ -40,6 +41,9 @@ export function removePortHolders(turn: Turn, steps: readonly NormalizedStep[]):
 
 /** Stores a rollout's failure. If no rollback follows to restore the port holders, they return in the same write. */
 export function failRollout(turn: Turn, failed: NormalizedDeployment): void {
+  // On restored data, the remaining steps must still be applied (rewind.ts).
+  if (failed.rewind !== undefined)
+    return updateDeployment(turn, withDeploymentState(failed, DeploymentState.ROLLING_BACK, turn.now));
   const steps = failed.state === DeploymentState.FAILED ? turn.steps() : [];
   // A removal that the plan put first has a step that waits for it and replaces its service, so it stays. The other
   // early removals are those of port holders.

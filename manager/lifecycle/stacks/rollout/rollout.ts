@@ -13,7 +13,7 @@ import {
   StepState,
   stepTitle,
 } from "../../../../proto/model/service/stack.ts";
-import { isGlobal } from "../../../../proto/model/service/mode.ts";
+import { isGlobal, isJob } from "../../../../proto/model/service/mode.ts";
 import { awaitsScaleDown } from "../../../../proto/model/routes/scale-down.ts";
 import { isPaused, isRollback, isUpdateInProgress, stopNote } from "../../../../proto/model/service/update-plan.ts";
 import { compose, quoted } from "../../../../proto/model/note.ts";
@@ -41,6 +41,9 @@ export function advanceRollout(turn: Turn, reach: ReachCheck): void {
   const { deployment, now } = turn;
   const steps = turn.steps().filter(({ action }) => action !== Action.REMOVE);
   const awaited = new Set(steps.flatMap((step) => (step.action === Action.KEEP ? [] : step.after)));
+  // A rollback with data has stopped the unchanged services too, and they start in order.
+  if (deployment.rewind !== undefined)
+    for (const step of steps) if (isRestarted(turn, step)) awaited.add(step.position);
   const passed = new Set<number>();
   const created: Created = new Map();
   let isSteady = true;
@@ -70,6 +73,11 @@ export function advanceRollout(turn: Turn, reach: ReachCheck): void {
     const reason = compose(`not done after ${printDuration(deployment.timeoutMs)}: `, late.reason, broken);
     fail(turn, { ...late, reason });
   }
+}
+
+function isRestarted({ tx }: Turn, { objectId, state }: NormalizedStep): boolean {
+  const service = liveService(tx, objectId);
+  return service !== undefined && !isJob(service.spec) && state !== StepState.SKIPPED;
 }
 
 /** Swarm stack files often omit dependencies, so a server is allowed to fail and restart while its database starts. */

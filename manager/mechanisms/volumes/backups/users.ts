@@ -18,7 +18,11 @@ export interface VolumeOwner {
 }
 
 /** The slot for which the mount names this volume, or 1 if it does for all. */
-export function slotOfVolume(service: Pick<NormalizedService, "id" | "spec">, mount: Mount, name: string): number | undefined {
+export function slotOfVolume(
+  service: Pick<NormalizedService, "id" | "spec">,
+  mount: Mount,
+  name: string,
+): number | undefined {
   const parts = dataNameOf(mount, nextTaskOf(service, Number(ANY_SLOT))).split(ANY_SLOT);
   if (parts.length > 1) return joiningSlot(name, parts);
   return parts[0] === name ? 1 : undefined;

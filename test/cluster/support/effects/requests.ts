@@ -188,6 +188,7 @@ const CHANGES: Requests = {
       { change: { revision: "r0" }, removes: true },
     ].map((fields, at) => ({ ...fields, stack: t.name, mayBeDeployed: true, requestId: `r${at}` })),
   exportRelease: stack,
+  planDataRollback: stack,
   deployStack: (t) =>
     [...new Set([t.name, OWN.name])].map((name) =>
       stackMessages(

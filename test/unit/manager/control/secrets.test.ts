@@ -195,6 +195,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   getStackImages: { stack: "shop" },
   getStackVersions: { stack: "shop", number: 0 },
   listReleases: { stack: "shop" },
+  planDataRollback: { stack: "shop", to: 0, before: 0 },
   exportRelease: { stack: "shop", withSecrets: false, keep: [] },
   getStackVariables: { stack: "shop", from: "" },
   setStackVariables: { stack: "shop", change: undefined, removes: true, mayBeDeployed: false, requestId: "r" },

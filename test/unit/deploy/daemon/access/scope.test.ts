@@ -203,6 +203,7 @@ const AIMED: Readonly<Record<string, (names: Names) => object>> = {
   setStackVariables: ({ stack }) => ({ stack, change: {}, removes: true, requestId: "request" }),
   listReleases: ofStack,
   exportRelease: ofStack,
+  planDataRollback: ofStack,
   postponeExpiry: ofStack,
   setStackProtection: ofStack,
   capsules: ({ stack }) => ({ service: `${stack}_web` }),

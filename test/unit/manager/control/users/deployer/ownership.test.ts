@@ -44,6 +44,7 @@ test("every call on another stack's object fails, even one that would change not
     () => ci.getStackVariables({ ...stack, from: "" }, LOCAL),
     () => ci.setStackVariables({ ...stack, change: undefined, removes: true, mayBeDeployed: true }, LOCAL),
     () => ci.getStackVersions({ ...stack, number: 0 }, LOCAL),
+    () => ci.planDataRollback({ ...stack, to: 0, before: 0 }, LOCAL),
     () => Array.fromAsync(ci.exportRelease({ ...stack, withSecrets: false, keep: [] }, LOCAL)),
   ];
   for (const call of calls) await assert.rejects(call(), { code: "NotFound" });

@@ -1,0 +1,98 @@
+// Tests the snapshots that a release takes before it changes anything, and that no node can hold a release up for long.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
+import { retainedOf } from "../../../../../proto/model/service/releases.ts";
+import { Outcome } from "../../../../../proto/model/service/stack-versions.ts";
+import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
+import { TaskState } from "../../../../../proto/model/task/state.ts";
+import { DATA, RewindCluster, shop, sized, withImage } from "../../../../support/clusters/rewind-cluster.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { local } from "../../../../support/clusters/volume-cluster.ts";
+
+async function deployed(options = {}): Promise<RewindCluster> {
+  const cluster = new RewindCluster();
+  await cluster.deploy(1, options);
+  return cluster;
+}
+
+const taken = ({ releases }: RewindCluster): readonly string[] | undefined =>
+  releases[0]?.snapshots?.volumes.map(({ isTaken, name }) => `${name} ${isTaken}`);
+
+test("one job snapshots a node's sized volumes before the migration, and an unchanged deploy takes none", async () => {
+  const mounts = [sized(DATA), sized("shop_files"), local("shop_plain")];
+  const cluster = await deployed({ mounts });
+  await cluster.send(shop(2, { mounts }));
+  cluster.run();
+  assert.deepEqual(cluster.jobs(), [`snapshot ${cluster.homeId}`]);
+  cluster.newLeader();
+  assert.equal(cluster.finish().state, DeploymentState.COMPLETE);
+  assert.deepEqual(taken(cluster), ["shop_data true", "shop_files true"]);
+  assert.deepEqual(cluster.jobs(), []);
+  await cluster.deploy(2, { mounts });
+  assert.deepEqual(
+    cluster.snapshots.map(({ schema }) => schema),
+    ["1", "1"],
+  );
+  assert.match((await cluster.tsswarm("releases shop")).out, /DATA BEFORE.*\n2 .* 2 volumes .*\n1 (?!.*volume)/);
+});
+
+test("a stack with only plain volumes gets no job, and its first step begins at once", async () => {
+  const mounts = [local("shop_plain")];
+  const cluster = await deployed({ mounts });
+  await cluster.send(shop(2, { mounts }));
+  cluster.run();
+  assert.deepEqual(cluster.jobs(), []);
+  assert.equal(cluster.view.services.byName("shop_migrate")[0]?.spec.task.container.image, "job:2");
+});
+
+test("a node that is silent, fails or is too old delays the deploy by five seconds at most", async () => {
+  const cluster = await deployed();
+  for (const [version, fault] of [
+    [2, "wait"],
+    [3, "no space"],
+    [4, undefined],
+  ] as const) {
+    cluster.fault = () => fault;
+    if (fault === undefined) cluster.setVersion(cluster.homeId, "0.4.0");
+    const startMs = cluster.nowMs;
+    await cluster.send(shop(version, {}));
+    cluster.until(() => cluster.schemas.get(DATA) === String(version));
+    assert.equal(cluster.nowMs - startMs, fault === "wait" ? 5_000 : 0);
+    assert.equal(cluster.finish().state, DeploymentState.COMPLETE);
+    assert.deepEqual(taken(cluster), ["shop_data false"]);
+    assert.deepEqual([cluster.jobs(), cluster.snapshots], [[], []]);
+  }
+});
+
+test("the tasks of a service update wait for its snapshots", async () => {
+  const cluster = await deployed();
+  const { id, meta, spec } = cluster.view.services.byName("shop_web")[0] ?? assert.fail();
+  const request = UpdateServiceRequest.create({ id, version: meta.version, knowsFiles: true });
+  await cluster.controlOf().updateService({ ...request, spec: withImage(spec, "web:2") }, LOCAL);
+  cluster.fault = () => "wait";
+  cluster.settle();
+  const fresh = cluster.tasksOf(id).filter((task) => task.spec.container.image === "web:2");
+  assert.deepEqual(
+    fresh.map(({ desiredState }) => desiredState),
+    [TaskState.READY],
+  );
+  cluster.fault = () => undefined;
+  cluster.until(() => cluster.state === "schema:1 web:2 web:2");
+  assert.deepEqual(taken(cluster), ["shop_data true"]);
+});
+
+test("a run of failures does not push out the release whose snapshots precede them all", () => {
+  const snapshots = { id: "", atMs: 0, volumes: [] };
+  const releases = Array.from({ length: 15 }, (_, at) => {
+    const outcome = at === 14 ? Outcome.COMPLETE : Outcome.ROLLED_BACK;
+    return { number: 15 - at, deploymentId: "d", outcome, services: [], snapshots };
+  });
+  assert.deepEqual(
+    retainedOf(releases)
+      .slice(10)
+      .map(({ number }) => number),
+    [2, 1],
+  );
+});
