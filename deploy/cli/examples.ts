@@ -13,6 +13,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   rollback: [
     ["Undo the last release of the project in this directory", "tsswarm rollback"],
     ["Preview the return to release 12", "tsswarm rollback --to 12 --plan shop"],
+    ["Undo a bad migration, and lose the writes since", "tsswarm rollback --with-data"],
   ],
   "context create": [
     ["Reach a manager through ssh", "tsswarm context create prod --docker host=ssh://root@192.0.2.10"],

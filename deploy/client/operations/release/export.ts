@@ -35,7 +35,7 @@ export async function exportRelease(
   const rewound = data?.volumes.map((volume) => volume.name) ?? [];
   const spec =
     redeploy?.isRollback === true
-      ? await withComparedFiles(client, stack, { release: redeploy.release, rewound })
+      ? await withComparedFiles(client, stack, { release: redeploy.release, keep, rewound })
       : stack;
   return {
     spec,

@@ -1,7 +1,7 @@
 // Compares the files that a rollback restores with the cluster's copies. As with `up`, a conflict stops it before any
 // effect, and only the mounts that see an edit get the change.
 
-import { errorText, isSwarmError, preconditionError, rewrap } from "../../../../proto/base/errors.ts";
+import { errorText, invalid, isSwarmError, preconditionError, rewrap } from "../../../../proto/base/errors.ts";
 import { shellWord } from "../../../../proto/base/shell.ts";
 import { shortList } from "../../../../proto/base/text.ts";
 import type { Mount } from "../../../../proto/gen/specs.ts";
@@ -10,7 +10,7 @@ import type { BoundFileCopy, DirectoryVolume } from "../../../../proto/gen/volum
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { FILE_LABEL } from "../../../../proto/model/volume/bound-file.ts";
-import { seesChange } from "../../../../proto/model/volume/directory.ts";
+import { DIRECTORY_LABEL, seesChange } from "../../../../proto/model/volume/directory.ts";
 import { selfAndParents } from "../../../../proto/model/volume/file-list.ts";
 import type { Restoration } from "../../../../proto/rpc/sent-files.ts";
 import type { OperationClient } from "../../operation.ts";
@@ -18,13 +18,14 @@ import { directoryVolumes, restorationOf } from "../../queries/directory-volumes
 import { deployedServices } from "../stack/deployed.ts";
 import { changedCopies } from "../up/bound-files.ts";
 import { nameOf, textOf } from "../up/edits/zones.ts";
+import { isWithin } from "../../../../proto/base/path.ts";
 
 const FILES_SHOWN_MAX = 10;
 
 interface Comparison {
   readonly stack: string;
   readonly release: number;
-  /** The volumes whose data is rolled back too. What the services have changed in them since is then no conflict. */
+  /** The volumes that return to a snapshot. It has the release's files, and a restore supersedes earlier changes. */
   readonly rewound: readonly string[];
   /** In the rollback's services, and in those that run now. */
   readonly mounts: readonly Mount[];
@@ -35,17 +36,18 @@ interface Comparison {
 export async function withComparedFiles(
   client: OperationClient,
   spec: StackSpec,
-  rollback: Pick<Comparison, "release" | "rewound">,
+  rollback: Pick<Comparison, "release" | "rewound"> & { readonly keep: readonly string[] },
 ): Promise<StackSpec> {
   const { name: stack } = spec;
   const services = spec.services.map((service) => ({ ...service, spec: normalizeServiceSpec(service.spec) }));
   const mounts = services.flatMap((service) => service.spec.task.container.mounts);
+  for (const mount of mounts) if (rollback.rewound.includes(mount.source)) checkNotKept(mount, rollback.keep);
   if (mounts.every(({ volumeSeed }) => volumeSeed === undefined)) return spec;
   const { files, volumes } = await directoryVolumes(client, stack);
   const running = (await deployedServices(client, stack)).map((service) => service.spec);
   const deployed = running.flatMap(({ task }) => task.container.mounts);
   const comparison = { ...rollback, stack, mounts, deployed };
-  for (const copy of changedCopies(files)) checkFile(copy, comparison);
+  for (const copy of changedCopies(files)) if (!rollback.rewound.includes(copy.volume)) checkFile(copy, comparison);
   const untouched = new Map<string, readonly string[]>();
   for (const volume of volumes) untouched.set(volume.name, await untouchedIn(client, volume, comparison));
   const narrowed = (mount: Mount, service: string): Mount => {
@@ -68,6 +70,12 @@ export async function withComparedFiles(
     };
   });
   return { ...spec, services: compared };
+}
+
+function checkNotKept({ source, volumeLabels }: Mount, keep: readonly string[]): void {
+  const path = volumeLabels[DIRECTORY_LABEL] ?? volumeLabels[FILE_LABEL];
+  const kept = path === undefined ? undefined : keep.find((each) => isWithin(`/${each}`, `/${path}`));
+  if (kept !== undefined) throw invalid(`cannot keep "${kept}": --with-data restores all of volume ${source}`);
 }
 
 /** A service that keeps its version may still have the change of an earlier rollback. */
@@ -99,7 +107,7 @@ async function untouchedIn(
   const { name, nodeIds, path } = volume;
   const restored = mounts.filter((mount) => mount.source === name && isRestored(mount, comparison));
   const [mount] = restored;
-  if (mount === undefined) return [];
+  if (mount === undefined || rewound.includes(name)) return [];
   const keep = `add --keep ${shellWord(path)} to roll back the rest`;
   const ask = (nodeId: string): Promise<Restoration | Error> =>
     restorationOf(client, { stack, nodeId, volume: name }, mount).catch((error: unknown) => {
@@ -119,7 +127,7 @@ async function untouchedIn(
     throw preconditionError(
       `the cluster does not have what release ${release} had in ${path} (${listed("missing")}): check that out and run "tsswarm up", or ${keep}`,
     );
-  if (!rewound.includes(name) && answers.some(({ conflicts }) => conflicts.length > 0))
+  if (answers.some(({ conflicts }) => conflicts.length > 0))
     throw preconditionError(
       `${path} has files that changed both since release ${release} and in volume ${name} (${listed("conflicts")}): ` +
         `${keep}; unless it is a database, name single files with that flag instead`,
