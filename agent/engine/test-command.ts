@@ -1,4 +1,4 @@
-// Runs the command of a restore test in a temporary container that has the scratch copy and no network.
+// Runs the command of a restore test or a scrub in a temporary container that has staged copies and no network.
 
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -8,7 +8,7 @@ import { printDuration } from "../../proto/base/units.ts";
 import { ContainerConfig } from "../../proto/gen/containers.ts";
 import { ContainerSpec, type Mount, Mount_Type, type Resources } from "../../proto/gen/specs.ts";
 import type { ContainerImages } from "../container/deps.ts";
-import type { RunTestCommand } from "../volume/types.ts";
+import type { CopyDirs, RunTestCommand } from "../volume/types.ts";
 import type { Engine, EngineContainer } from "./types.ts";
 
 /** With the rest of the error, it must fit in a job's status. */
@@ -50,11 +50,13 @@ export function testCommandRunner({ clock, engine, images }: TestCommandDeps): R
   };
 }
 
-function configOf(spec: ContainerSpec, limits: Resources | undefined, dir: string): ContainerConfig {
+function configOf(spec: ContainerSpec, limits: Resources | undefined, dir: CopyDirs): ContainerConfig {
   const { seccomp, shmBytes } = spec;
   const scratch = spec.mounts.filter(({ type }) => type === Mount_Type.VOLUME);
   const mounts: readonly Mount[] = spec.mounts.map((each) =>
-    scratch.includes(each) ? { ...each, type: Mount_Type.BIND, source: dir } : each,
+    scratch.includes(each)
+      ? { ...each, type: Mount_Type.BIND, source: typeof dir === "string" ? dir : dir(each.source) }
+      : each,
   );
   const idmappedBinds: readonly string[] = scratch.map(({ target }) => target);
   return ContainerConfig.create({

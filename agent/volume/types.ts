@@ -43,8 +43,11 @@ export interface JobHandler {
 /** Calls `read` with a directory that holds the volume as it was at one instant, and removes it afterwards. */
 export type WithSnapshot = <T>(name: string, read: (dir: string) => Promise<T>, signal: AbortSignal) => Promise<T>;
 
-/** Runs a restore test's command on the files in `dir`, and rejects unless it succeeds. No container remains. */
-export type RunTestCommand = (command: RestoreTestCommand, dir: string, signal: AbortSignal) => Promise<void>;
+/** The directory that every volume mount gets, or that of each mount's source. */
+export type CopyDirs = string | ((source: string) => string);
+
+/** Runs the command of a restore test or a scrub on copies, and rejects unless it succeeds. No container remains. */
+export type RunTestCommand = (command: RestoreTestCommand, dir: CopyDirs, signal: AbortSignal) => Promise<void>;
 
 /** A volume, or a staged copy, and its directory. `<path>/_data` is what containers mount. */
 export interface StoredVolume {

@@ -5,6 +5,7 @@ import { intercept, rpcName } from "../../proto/rpc/intercept.ts";
 import { ControlService } from "../../proto/gen/control.ts";
 import { preconditionError } from "../../proto/base/errors.ts";
 import type { ClusterControl } from "../mechanisms/calls/cluster-control.ts";
+import { newestBackupFinder } from "../features/volume-backups/choose.ts";
 import { getQuotaUse } from "./deployer/quotas/use.ts";
 import { type OperationDeps, operationHandlers } from "./operations.ts";
 
@@ -16,7 +17,8 @@ const UNIMPLEMENTED = intercept(ControlService, ({ name }) => {
 
 export function createControl(deps: ControlDeps): ClusterControl {
   const control = { ...UNIMPLEMENTED };
-  for (const { handlers } of MANAGER_FEATURES) Object.assign(control, handlers?.(deps));
+  const all = { ...deps, newestBackup: newestBackupFinder(deps) };
+  for (const { handlers } of MANAGER_FEATURES) Object.assign(control, handlers?.(all));
   // These span all features: a cancellation calls the handler of the operation's feature, and quotas count everything.
   Object.assign(
     control,

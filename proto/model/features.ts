@@ -300,6 +300,18 @@ export const FEATURES: readonly Feature[] = [
   { level: 5, what: "a task's exclusive data", fields: ["Task.hasExclusiveData?"], otherwise: "store" },
   { level: 5, what: "--renew-anon-volumes", fields: ["TaskSpec.volumeRenewal?"], otherwise: "refuse", onNodes: true },
   { level: 5, what: "a task that renews its volumes", fields: ["Task.renewsVolumes?"], otherwise: "refuse" },
+  { level: 5, what: "x-tsswarm.scrub", fields: ["ServiceSpec.scrub?"], otherwise: "refuse" },
+  {
+    level: 5,
+    what: "--data-from",
+    fields: [
+      "Deployment.fill?",
+      "VolumeRestore.deploymentId?",
+      "VolumeJob.work.restore.isFromOtherStack?",
+      "VolumeJob.work.scrub",
+    ],
+    otherwise: "refuse",
+  },
   { level: 5, what: "--anonymous-volumes", fields: ["ServiceSpec.anonymousVolumes?"], otherwise: "refuse" },
   // An older manager drops them, and the node reports them again in its next session.
   {

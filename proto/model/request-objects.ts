@@ -21,6 +21,7 @@ export const REQUEST_OBJECTS: Readonly<Partial<Record<CallName, (request: never)
   deployStack: ({ options, part }: DeployStackRequest) => [
     ...(options?.redeploy?.data === undefined ? [] : [["deployment", { rewind: {} }] as const]),
     ...(part?.isProtected === true ? [["stackProtection", {}] as const] : []),
+    ...(options?.dataFrom === undefined ? [] : [["deployment", { fill: {} }] as const]),
     ...(part?.services ?? []).flatMap(({ renewsVolumes, spec }) =>
       service({
         spec: renewsVolumes === true && spec?.task ? { ...spec, task: { ...spec.task, volumeRenewal: "" } } : spec,

@@ -1,11 +1,12 @@
 // The layout of a volume's backup: its files in /volume, and what is needed to recreate the volume in /volume.json.
 
-import { DIRECTORY_LABEL } from "../../../proto/model/volume/directory.ts";
+import { DIRECTORY_LABEL, LIST_LABEL, SEED_LABEL } from "../../../proto/model/volume/directory.ts";
 import { type SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { isStringRecord } from "../../../proto/base/json.ts";
 import type { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { SIZED_OPTIONS, sizedOptions, storedOptions } from "../../../proto/model/volume/sized.ts";
+import { ORIGIN_LABEL } from "../image-files.ts";
 import type { VolumeTemplate } from "../types.ts";
 
 type Strings = Readonly<Record<string, string>>;
@@ -15,6 +16,9 @@ export const MANIFEST_FILE = "volume.json";
 /** See carried-list.ts. */
 export const LIST_FILE = "image-files";
 export const MANIFEST_BYTES_MAX = 1_048_576;
+
+/** These say which project or image files the data began with. */
+const LABELS_OF_FILES: readonly string[] = [LIST_LABEL, ORIGIN_LABEL, SEED_LABEL];
 
 export interface Manifest extends VolumeTemplate {
   /** The space that the files took, which is less than their length if they have holes. */
@@ -35,8 +39,12 @@ export function parseManifest(text: string): Manifest {
 export function restoredVolume(
   name: string,
   manifest: VolumeTemplate,
-  mount: Pick<RestoreWork, "labels" | "options">,
+  mount: Pick<RestoreWork, "isFromOtherStack" | "labels" | "options">,
 ): VolumeTemplate {
+  if (mount.isFromOtherStack === true) {
+    const ofFiles = Object.entries(manifest.labels).filter(([key]) => LABELS_OF_FILES.includes(key));
+    return { name, labels: { ...Object.fromEntries(ofFiles), ...mount.labels }, options: onlySized(mount.options) };
+  }
   // Under another name it is not the stack's volume, and must not be removed or pruned with the stack.
   const labels = Object.entries(manifest.labels).filter(
     ([key]) => name === manifest.name || ![STACK_LABEL, DIRECTORY_LABEL].includes(key),

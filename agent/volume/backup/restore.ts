@@ -116,6 +116,7 @@ async function downloadOnce(
     entries,
     fill,
     keepsHistory: work.keepsHistory,
+    keepsSize: work.isFromOtherStack,
   };
   const { dir, path, warnings } = await fillStaged(deps, filling, signal).catch((error: unknown) => {
     if (!fillsHoles || !isSwarmError(error, "ResourceExhausted")) throw error;

@@ -4,7 +4,8 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { removeLargeTree, syncFileSystem } from "../../../native/index.ts";
-import { type SwarmError, exhausted, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, exhausted, isSwarmError } from "../../../proto/base/errors.ts";
+import { because } from "../../../proto/base/reason.ts";
 import { printBytes } from "../../../proto/base/units.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { sizeOption, sizedOptions } from "../../../proto/model/volume/sized.ts";
@@ -33,6 +34,8 @@ export interface Filling {
   readonly entries: number;
   /** The files are earlier data of the volume that they replace, whose snapshots should therefore stay. */
   readonly keepsHistory?: boolean | undefined;
+  /** The volume must not get a larger size than it requests, which a quota may have counted. */
+  readonly keepsSize?: boolean | undefined;
   /** Writes the files into an empty directory. */
   readonly fill: (dir: string) => Promise<"done" | "full">;
 }
@@ -69,6 +72,7 @@ async function fillSized(
     capacityBytes,
     entries,
     fill,
+    keepsSize,
     needBytes,
     stagedId,
     template,
@@ -85,6 +89,12 @@ async function fillSized(
   const larger = roomFor(Math.max(needBytes, capacityBytes));
   const sizes = [...(needBytes < capacityBytes ? [capacityBytes] : []), larger, roomFor(Math.max(larger, worstBytes))];
   for (const triedBytes of sizes) {
+    if (keepsSize === true && triedBytes > capacityBytes)
+      throw new SwarmError(
+        "ResourceExhausted",
+        `the data does not fit into volume ${template.name}: give it a size of at least ${printBytes(larger)}`,
+        { reason: because("no-space") },
+      );
     const staged = await stage(triedBytes);
     const dir = await sized.emptyStaged(staged, signal);
     if ((await fill(dir)) === "full") continue;

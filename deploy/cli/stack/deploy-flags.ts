@@ -28,6 +28,8 @@ export function addDeploy(noun: Command, context: Context): void {
 
 export function addDeployOptions(command: Command): Command {
   return addReleaseOptions(command)
+    .option("--data-from <stack>", "First fill the volumes that have no data with copies of this stack's")
+    .option("--refresh-data", "With --data-from, also replace the data that volumes have")
     .option("--env-from <stack>", "Start a new stack with a copy of the stored variables of this one")
     .option(
       "--expires <duration>",

@@ -87,10 +87,12 @@ export type Extension = Named<
   | ExtensionScalar
   | readonly ExtensionScalar[]
   | readonly Route[]
+  | Scrub
   | Named<readonly ExtensionScalar[]>
   | Mapping<Record<string, ExtensionScalar>>
   | undefined
 >;
+export type Scrub = Mapping<{ command: Texts; timeout: string }>;
 export type ExtensionScalar = string | number;
 export type Route =
   | string

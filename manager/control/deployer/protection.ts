@@ -38,8 +38,11 @@ function destructionsOf(view: ReadTx, event: StoreEvent): readonly Destruction[]
   switch (event.kind) {
     case "stackProtection":
       return of(event.object.stack, event.action === "remove" && "ending the protection");
-    case "deployment":
-      return of(event.object.stack, isNew && event.object.isRemoval && "removing it");
+    case "deployment": {
+      const { fill, isRemoval: removesStack, stack } = event.object;
+      const refilled = fill?.volumes.find(({ overwrites }) => overwrites);
+      return of(stack, isNew && (removesStack ? "removing it" : refilled && `overwriting volume ${refilled.name}`));
+    }
     case "deploymentStep": {
       const { deploymentId, kind, name, service } = event.object;
       if (!isNew || kind !== StepKind.SERVICE) return [];

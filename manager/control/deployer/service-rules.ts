@@ -12,6 +12,7 @@ import type {
   ReplicatedService,
   Resources,
   RestartPolicy,
+  ScrubSpec,
   ServiceSpec,
   SharedNetwork,
   TaskSpec,
@@ -120,6 +121,8 @@ export const SERVICE_RULES: Rules<ServiceSpec> = {
   dockerForm: "any",
   routes: checkRoutes,
   backups: checkBackupSchedules,
+  // It has no more than the service's tasks have, and only on copies.
+  scrub: fields<ScrubSpec>({ command: "any", timeoutMs: "any" }),
   autoscale: fields<AutoscalePolicy>({
     min: "any",
     max: "any",

@@ -26,6 +26,8 @@ import { liveService, liveServiceNamed } from "../../persistence/store/lookups.t
 import type { ReadTx } from "../../persistence/store/tx.ts";
 import { checkFile, checkNetwork, checkService } from "./changes.ts";
 import { confine } from "./confine.ts";
+import { newestBackupFinder } from "../../features/volume-backups/choose.ts";
+import { checkFill, fillLimitsOf } from "./data-from.ts";
 import { admitSchedules } from "./quotas/backups.ts";
 import { checkQuotas } from "./quotas/check.ts";
 import { Review } from "./review.ts";
@@ -43,6 +45,8 @@ export async function* deployOwnStack(
   const review = new Review(view, user);
   requireStack(review.user, stack.name);
   checkNotFromDocker(user, options.isTakeover);
+  const from = options.dataFrom?.stack;
+  const fillLimits = from === undefined ? undefined : fillLimitsOf(review.user, from);
   checkDeclaredFiles(review, stack);
   const warnings: WarningText[] = [];
   const services = stack.services.map((service) => {
@@ -68,7 +72,13 @@ export async function* deployOwnStack(
     checkSchedules?.(now);
   };
   for await (const response of deployStack(
-    { ...deps, admitStack, needsUserns: (change) => review.user.spec.limits.requireUserns && !isReduction(change) },
+    {
+      ...deps,
+      admitStack,
+      fillLimits,
+      newestBackup: newestBackupFinder(deps),
+      needsUserns: (change) => review.user.spec.limits.requireUserns && !isReduction(change),
+    },
     stackMessages({ ...stack, services }, options),
     context,
   ))
@@ -137,6 +147,7 @@ function checkPlan(review: Review, draft: Draft, nowMs: number): void {
     }
   }
   checkQuotas(review, changes);
+  if (draft.fill !== undefined) checkFill(review, draft.fill, changes);
   if (draft.obstacles === undefined) review.finish(`deploy stack ${draft.stack}`);
   else for (const obstacle of review.obstacles()) draft.obstacles.push(obstacle);
 }

@@ -208,6 +208,7 @@ export const deployment: Mask<Deployment> = maskOf<Deployment>()(
     meta,
     reason: progressText,
     why: reasonMask,
+    fill: () => undefined,
     rewind: maskOf<Rewind>()(["phase", "to", "before", "volumes", "wasMismatched"], {}),
   },
 );

@@ -107,6 +107,8 @@ export const serviceSpec: Mask<Specs.ServiceSpec> = maskOf<Specs.ServiceSpec>()(
     dockerForm: omitted,
     routes: maskOf<RouteList>()([], { routes: each(routeConfig) }),
     autoscale: autoscalePolicy,
+    // Like any command, it may hold a password.
+    scrub: omitted,
     backups: maskOf<BackupSchedules>()([], {
       schedules: each(backupSchedule),
     }),

@@ -4,6 +4,7 @@
 import type { StoreChange } from "../../../proto/gen/control.ts";
 import type { Cluster, Service, Task } from "../../../proto/gen/objects.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
+import type { Deployment } from "../../../proto/gen/stacks.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
 import { isLimitedToStacks, ownsStack } from "../../../proto/model/users/permissions.ts";
@@ -48,7 +49,7 @@ const VISIBLE: { readonly [K in Kind]: Visible<K> | typeof ADMINS_ONLY } = {
   service: visibleService,
   task: visibleTask,
   revision: (object, { user }) => (owns(user, object.spec?.labels) ? object : revision(object)),
-  deployment: (object, { user }) => (ownsStack(user, object.stack) ? object : objects.deployment(object)),
+  deployment: (object, { user }) => visibleDeployment(object, user),
   deploymentStep: (object, { user, view }) =>
     ownsStack(user, view.deployments.get(object.deploymentId)?.stack) ? object : objects.step(object),
   expiration: objects.expiry,
@@ -111,6 +112,14 @@ function visibleService(object: Service, { user }: Pick<Reader, "user">): Servic
   const earlier = (spec: ServiceSpec | undefined): ServiceSpec | undefined =>
     spec === undefined || owns(user, spec.labels) ? spec : serviceSpec(spec);
   return { ...object, previousSpec: earlier(object.previousSpec), workingSpec: earlier(object.workingSpec) };
+}
+
+function visibleDeployment(object: Deployment, user: NormalizedUser): Deployment {
+  const { fill, stack } = object;
+  if (!ownsStack(user, stack)) return objects.deployment(object);
+  return fill === undefined || ownsStack(user, fill.stack)
+    ? object
+    : { ...object, fill: { ...fill, privateError: "" } };
 }
 
 /** The default log options are the cluster's, not the stack's. */

@@ -41,6 +41,7 @@ export const volumeJob: Mask<Jobs.VolumeJob> = maskOf<Jobs.VolumeJob>()(
     remover: () => undefined,
     work: (work) => {
       if (work.$case === "backup") return { ...work, value: { ...work.value, preCommand: undefined } };
+      if (work.$case === "scrub") return { ...work, value: { ...work.value, commands: [] } };
       if (work.$case === "restoreTest") return { ...work, value: { ...work.value, options: {}, command: undefined } };
       return work.$case === "restore"
         ? { ...work, value: { ...work.value, options: {}, labels: {}, seed: undefined } }
@@ -97,6 +98,7 @@ export const volumeRestore: Mask<VolumeRestore> = maskOf<VolumeRestore>()(
   [
     ...(["id", "volume", "nodeId", "hostname", "destinationName", "snapshotId", "overwrite", "services"] as const),
     ...(["phase", "phaseAtMs", "epoch", "stop", "groupId", "isCancelled", "author", "byDeployer"] as const),
+    "deploymentId",
   ],
   { meta, error: hiddenText, warnings: () => [], needs: () => [], source: () => undefined },
 );

@@ -12,7 +12,8 @@ export function owningStack(view: ReadTx, object: NonNullable<StoreChange["objec
   const { $case: kind, value } = object;
   if (kind === "volumeMove") return ofVolumes(...value.volumes);
   if (kind === "volumeRestore") return ofVolumes(value.volume);
-  if (kind === "volumeJob") return hasAdminCommand(value) ? undefined : ofVolumes(value.volume);
+  if (kind === "volumeJob")
+    return hasAdminCommand(value) || hasOtherStacksData(value) ? undefined : ofVolumes(value.volume);
   if (kind === "backupState") return value.isErrorPrivate === true ? undefined : ofVolumes(value.volume);
   if (kind === "restoreTest") return value.failed === undefined ? ofVolumes(value.volume) : value.failed.stack;
   if (kind === "alert") return view.services.get(value.objectId)?.spec.labels[STACK_LABEL];
@@ -27,6 +28,11 @@ export function owningStack(view: ReadTx, object: NonNullable<StoreChange["objec
 function hasAdminCommand({ work }: VolumeJob): boolean {
   if (work?.$case === "restoreTest") return work.value.stack === "";
   return work?.$case === "backup" && work.value.preCommand !== undefined;
+}
+
+/** Whether the job's error may quote data of another stack that has not been scrubbed. */
+function hasOtherStacksData({ work }: VolumeJob): boolean {
+  return work?.$case === "scrub" || (work?.$case === "restore" && work.value.isFromOtherStack === true);
 }
 
 function sole(stacks: readonly (string | undefined)[]): string | undefined {

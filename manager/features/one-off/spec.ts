@@ -49,6 +49,7 @@ export function oneOffSpec(service: NormalizedService, run: Run): EveryField<Ser
     routes: undefined,
     autoscale: undefined,
     backups: undefined,
+    scrub: undefined,
   };
 }
 

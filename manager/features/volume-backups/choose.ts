@@ -8,6 +8,7 @@ import type { ReadTx } from "../../persistence/store/tx.ts";
 import { lastBackupOf } from "../../mechanisms/volumes/backups/last-backup.ts";
 import { currentCopies } from "../../mechanisms/volumes/backups/source.ts";
 import { isMadeFrom, isRestored, originOf, isLater } from "../../mechanisms/volumes/origin.ts";
+import type { NewestBackup } from "../../lifecycle/stacks/fill/sources.ts";
 import { findBackups } from "./list.ts";
 import type { BackupDeps } from "./types.ts";
 import { isBackupsItem } from "../../mechanisms/trash/backups.ts";
@@ -47,6 +48,18 @@ export async function chooseBackup(deps: BackupDeps, query: BackupQuery, signal:
   if (error !== undefined && (backupRef === "" || backups.length === 0))
     throw preconditionError(backups.length === 0 ? error : `${error}; choose another with --from`);
   return backupRef === "" ? newestBackup(view, backups, query) : named(backups, query);
+}
+
+/** For `--data-from`, whose grant replaces the checks of the caller's access to backups. */
+export function newestBackupFinder(deps: BackupDeps): NewestBackup {
+  return async ({ stack, volume }, signal) => {
+    const selects = (backup: { readonly stack: string }): boolean => backup.stack === stack;
+    const { backups, errors } = await findBackups(deps, { volume, destination: "", selects }, signal);
+    // The newest backup may be in the destination that cannot be read.
+    if (errors[0] !== undefined) throw preconditionError(errors[0]);
+    if (backups.length === 0) return undefined;
+    return requireChosen(newestBackup(deps.store.view(), backups, { volume, followsState: true })).backup;
+  };
 }
 
 /** For a caller who cannot be asked. Throws FailedPrecondition with the choices. */

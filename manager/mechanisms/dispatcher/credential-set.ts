@@ -12,6 +12,7 @@ import { fallbackCredentials, isClusterCredential } from "../../../proto/model/i
 import type { NormalizedRegistryCredential, NormalizedTask } from "../../../proto/model/objects.ts";
 import { workerSetting } from "../../../proto/model/redis/worker-url.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
+import { commandsOf } from "../../../proto/model/volume/jobs.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 
 interface Pull {
@@ -87,11 +88,11 @@ export class CredentialSet {
   }
 }
 
-/** A restore test needs the service's image even if the node has none of its tasks. */
+/** A restore test or a scrub needs the service's image even if the node has none of its tasks. */
 function testPulls(view: ReadTx, nodeId: string): readonly Pull[] {
   return view.volumeJobs
     .byNode(nodeId)
-    .flatMap(({ work }) => (work?.$case === "restoreTest" ? (work.value.command ?? []) : []))
+    .flatMap(commandsOf)
     .map(({ container, serviceId }) => ({ image: container?.image ?? "", serviceId }));
 }
 

@@ -44,6 +44,7 @@ import {
   fieldError,
   invalidField,
 } from "./fields.ts";
+import { checkScrub } from "./scrub.ts";
 import { checkAutoscalePolicy } from "./autoscale.ts";
 
 /** Maximum encoded size of a spec. Every task stores part of it, and a service stores two specs. */
@@ -81,6 +82,7 @@ export function validateServiceSpec(spec: NormalizedServiceSpec): void {
   checkEndpointMode(spec);
   checkRoutes(spec);
   checkBackupSchedules({ path: "backups", value: backupSchedulesOf(spec) });
+  if (spec.scrub !== undefined) checkScrub({ path: "scrub", value: spec.scrub });
   checkAttachments({ path: "task.networks", value: spec.task.networks }, spec);
   checkUpdateConfig({ path: "update", value: spec.update });
   checkUpdateConfig({ path: "rollback", value: spec.rollback });

@@ -7,18 +7,23 @@ import type { ClusterSpec, ServiceSpec } from "../../gen/specs.ts";
 import { keptRoutes } from "../routes/kept-options.ts";
 import { mergeVolumePolicy } from "../volume/policy.ts";
 
-type Kept = Pick<ServiceSpec, "onVolumeUnavailable" | "routes" | "autoscale" | "backups" | "anonymousVolumes">;
+type Kept = Pick<
+  ServiceSpec,
+  "onVolumeUnavailable" | "routes" | "autoscale" | "backups" | "anonymousVolumes" | "scrub"
+>;
 
 /** Returns the service spec to store. */
 export function withKeptSettings<T extends Kept>(requested: T, before: Kept | undefined): T {
   const autoscale = requested.autoscale ?? before?.autoscale;
   const backups = requested.backups ?? before?.backups;
+  const scrub = requested.scrub ?? before?.scrub;
   return {
     ...mergeVolumePolicy(requested, before),
     routes: keptRoutes(requested.routes, { stored: before?.routes }),
     anonymousVolumes: (requested.anonymousVolumes ?? before?.anonymousVolumes) || undefined,
     autoscale: autoscale?.max === 0 ? undefined : autoscale,
     backups: backups?.schedules.length === 0 ? undefined : backups,
+    scrub: scrub?.command.length === 0 ? undefined : scrub,
   };
 }
 

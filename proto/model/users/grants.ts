@@ -24,6 +24,8 @@ export const GRANT_KINDS = [
   "http",
   "service",
   "env-from",
+  "data-from",
+  "unscrubbed-data-from",
 ] as const;
 
 export type GrantKind = (typeof GRANT_KINDS)[number];

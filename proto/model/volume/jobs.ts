@@ -5,6 +5,7 @@ import { sanitizeLine } from "../../base/sanitize.ts";
 import { codeOnly } from "../../base/reason.ts";
 import { reworded } from "../../base/warning.ts";
 import {
+  type RestoreTestCommand,
   type SnapshotRef,
   type VolumeJob,
   type VolumeJobStatus,
@@ -72,4 +73,10 @@ export function snapshotOf({ work }: Pick<VolumeJob, "work">): SnapshotRef | und
 /** The project files that the job replaces a volume with. */
 export function seedOf({ work }: Pick<VolumeJob, "work">): MountedImage | undefined {
   return work?.$case === "restore" ? work.value.seed : undefined;
+}
+
+/** The commands that the job runs in containers of their own. */
+export function commandsOf({ work }: Pick<VolumeJob, "work">): readonly RestoreTestCommand[] {
+  if (work?.$case === "scrub") return work.value.commands;
+  return work?.$case === "restoreTest" && work.value.command !== undefined ? [work.value.command] : [];
 }

@@ -198,6 +198,16 @@ export function xTsswarmSchema(): object {
         "Host paths and devices that show the same files on every node. The same as shared-storage in --mount.",
       ...oneOrList([{ type: "string" }]),
     },
+    scrub: {
+      description: "Runs in the service's image on each copy of its volumes that --data-from makes for another stack.",
+      type: "object",
+      required: ["command"],
+      properties: {
+        command: oneOrList([{ type: "string" }]),
+        timeout: settingSchema({ type: "duration", ...NO_COLUMNS }),
+      },
+      ...CLOSED,
+    },
     [SECRET_ENV]: {
       description: "Maps environment variables to the secrets that they get. The same as env= in --secret.",
       type: "object",

@@ -20,6 +20,7 @@ import type {
   CopyWork,
   RestoreWork,
   RetireWork,
+  ScrubWork,
   VolumeJob,
 } from "../../../proto/gen/volume-jobs.ts";
 import type { VolumeDisk } from "../../../proto/gen/volumes.ts";
@@ -94,6 +95,7 @@ export class NodeDisk {
     else if (work?.$case === "snapshot") for (const name of work.value.volumes) this.current(name);
     else if (work?.$case === "restore") this.#download(volume, work.value);
     else if (work?.$case === "restoreTest") this.#host.backupOptions(volume, work.value.snapshotId);
+    else if (work?.$case === "scrub") this.#scrub(work.value);
     else if (work?.$case === "activate") this.#activate(volume, work.value);
     else if (work?.$case === "remove") this.remove(volume);
     else if (work?.$case === "resize") this.#resize(volume, work.value.capacityBytes);
@@ -144,6 +146,14 @@ export class NodeDisk {
   #download(name: string, { options: own, snapshotId, stagedId }: RestoreWork): void {
     const options = { ...this.#host.backupOptions(name, snapshotId), ...own };
     this.staged.set(stagedId, { copy: { ...this.newCopy({ name, options, dataId: stagedId }), lastWrite: stagedId } });
+  }
+
+  /** Marks the last write of each copy that a command mounts. */
+  #scrub({ commands }: ScrubWork): void {
+    for (const { source: id } of commands.flatMap(({ container }) => container?.mounts ?? [])) {
+      const { copy } = this.staged.get(id) ?? assert.fail(`a scrub mounts ${id}, which is not staged`);
+      this.staged.set(id, { copy: { ...copy, lastWrite: `${copy.lastWrite} (scrubbed)` } });
+    }
   }
 
   #copy(source: Copy, { final, sized, stagedId }: CopyWork): void {

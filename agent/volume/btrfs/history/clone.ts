@@ -15,14 +15,16 @@ interface Clone extends SnapshotRef {
 
 /** Throws NotFound. */
 export async function cloneSnapshot(pool: Pool, clone: Clone, signal: AbortSignal): Promise<void> {
-  const { id, isReadOnly, to, volume } = clone;
-  if (id === "") {
+  const { id, isOfReplica = false, isReadOnly, to, volume } = clone;
+  if (id === "" && !isOfReplica) {
     await snapshotLive(pool, to, signal);
     if (!isReadOnly) await setReadOnly(to, false, signal);
     return;
   }
   await pool.editing.run(async () => {
-    const entry = (await listHistory(pool)).find((each) => each.id === id);
+    const entry = isOfReplica
+      ? (await pool.snapshots()).findLast(({ kind }) => kind === "received")
+      : (await listHistory(pool)).find((each) => each.id === id);
     if (entry === undefined)
       throw notFound(`volume ${volume} no longer has snapshot ${id}: see "tsswarm volume snapshots ${volume}"`);
     await pool.withReserve(() => snapshotSubvolume({ from: entry.dir, to, isReadOnly }, signal), signal);

@@ -119,6 +119,7 @@ async function copyFiles({ run, sized, snapshot, work }: Restore, { copy, record
       worstBytes: totalBytes,
       entries,
       keepsHistory,
+      keepsSize: work.isFromOtherStack,
       fill,
     },
     signal,

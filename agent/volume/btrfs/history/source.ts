@@ -58,14 +58,17 @@ export function withSnapshotFiles<T>(
   );
 }
 
-function checkSource(volume: StoredVolume | undefined, { id, stack, volume: name }: SnapshotRef): StoredVolume {
+function checkSource(
+  volume: StoredVolume | undefined,
+  { id, isOfReplica, stack, volume: name }: SnapshotRef,
+): StoredVolume {
   if (volume === undefined) throw notFound(`volume ${name} is no longer on the node that had its snapshot`);
   const { record } = volume;
   if (stack !== undefined && (record.labels[STACK_LABEL] ?? "") !== stack)
     throw new SwarmError("PermissionDenied", `volume ${name} on the node does not belong to the requested stack`);
   if (kindOf(record) !== "sized")
     throw preconditionError(`volume ${name} has no snapshots: only volumes with the option size do`);
-  if (id === "" && isSpare(record)) checkMountable(record);
+  if (id === "" && isOfReplica !== true && isSpare(record)) checkMountable(record);
   return volume;
 }
 

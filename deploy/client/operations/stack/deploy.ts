@@ -23,13 +23,15 @@ import type { FilesStored } from "../up/types.ts";
 import { ask } from "./ask.ts";
 import { confirmLocalEnvFiles } from "../variables/local-env-files.ts";
 import { type VariablesOptions, withStoredVariables } from "../variables/stored.ts";
+import { type DataEvent, type DataOptions, dataRequestOf, reportFill } from "./data-from.ts";
 import { deployedServices } from "./deployed.ts";
 import { type PrepareRequest, type PreparedStack, type StackOptions, prepareStack } from "./prepare.ts";
 import { sendStack } from "./send.ts";
 import { type StackEvent, type StackResult, type StackTarget, followDeployment } from "./wait.ts";
 import { type ExpiryEvent, type ExpiryOptions, checkedExpiry, reportExpiry, willExpire } from "./expiry.ts";
 
-export interface StackDeployRequest extends StackTarget, StackOptions, ExpiryOptions, ValueOptions, VariablesOptions {
+export interface StackDeployRequest
+  extends StackTarget, StackOptions, DataOptions, ExpiryOptions, ValueOptions, VariablesOptions {
   /** Default: 10 minutes, and longer for rolling updates. */
   readonly timeoutMs?: number | undefined;
   /** False leaves a failed deploy as it is. */
@@ -52,16 +54,18 @@ export interface StackDeployRequest extends StackTarget, StackOptions, ExpiryOpt
 export async function planStack(
   client: OperationClient,
   given: StackDeployRequest,
-  onProgress: OnProgress<ImageKept | FilesStored | ExpiryEvent>,
+  onProgress: OnProgress<ImageKept | FilesStored | DataEvent | ExpiryEvent>,
 ): Promise<{ readonly steps: readonly PlannedStep[]; readonly dataChanges?: string }> {
   const request = given.prepared === undefined ? await withStoredVariables(client, given) : given;
+  const dataFrom = dataRequestOf(request);
   const checked = await withCheckedProject(client, request, await checkedExpiry(client, request));
   const prepared = await prepare(client, { ...request, plan: true }, onProgress);
   const { doubts = [], logins, redeploy, replacements = [], spec } = prepared;
   const { ignore = [], prune = false, replaces } = request;
-  const options = { ...checked, logins, ignore, prune, redeploy, replaces, dryRun: true };
+  const options = { ...checked, dataFrom, logins, ignore, prune, redeploy, replaces, dryRun: true };
   const response = await sendStack(client, spec, options, onProgress);
   reportExpiry(onProgress, request.name, response);
+  reportFill(onProgress, { fill: response.fill });
   reportWarnings(onProgress, replacements.map(replacementText));
   reportWarnings(
     onProgress,
@@ -80,6 +84,7 @@ export async function deployStack(
 ): Promise<StackResult> {
   const request = given.prepared === undefined ? await withStoredVariables(client, given) : given;
   const { name, detach = false, ignore = [], prune = false, rollback = true, timeoutMs = 0 } = request;
+  const dataFrom = dataRequestOf(request);
   const checked = await withCheckedProject(client, request, await checkedExpiry(client, request));
   const note = await releaseNoteOf(client, request);
   const settings = await confirmedSettings(client, request);
@@ -95,6 +100,7 @@ export async function deployStack(
     ...checked,
     builtImages,
     dataChanges,
+    dataFrom,
     ignore,
     prune,
     timeoutMs,

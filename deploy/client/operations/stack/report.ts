@@ -5,6 +5,7 @@ import type { DeploymentStep, PlannedStep } from "../../../../proto/gen/stacks.t
 import { Action, StepKind, StepState, isRemoval, stepTitle } from "../../../../proto/model/service/stack.ts";
 import type { StackEvent } from "./wait.ts";
 import { progressLines as routeLines } from "../service/progress/lines.ts";
+import { fillLines } from "./data-from.ts";
 import type { ExpiryEvent } from "./expiry.ts";
 import { printLifetime } from "../../../../proto/model/service/expiry.ts";
 
@@ -16,6 +17,7 @@ export function progressLines(
   if (event.kind === "step-planned") return actionLines(event.step);
   if (event.kind === "step") return stepLines(event.step, { before: event.before, quiet });
   if (event.kind === "data-restored") return event.volumes.map((name) => `Restored volume ${name}`);
+  if (event.kind === "data") return fillLines(event, { quiet });
   if (quiet || event.kind === "accepted") return [];
   if (event.kind === "expiry") return [expiryLine(event)];
   if (event.kind === "files-stored") return [`Sent ${event.path} (${printBytes(event.bytes)})`];

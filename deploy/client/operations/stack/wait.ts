@@ -22,6 +22,7 @@ import { reportClosedPorts } from "../service/closed-ports.ts";
 import { portConflictWarnings, untilPublished } from "../service/port-conflicts.ts";
 import { reportOutput } from "../task/last-output.ts";
 import type { FilesStored } from "../up/types.ts";
+import { type DataEvent, hasFilled, reportFill } from "./data-from.ts";
 import type { ExpiryEvent } from "./expiry.ts";
 import { printDuration } from "../../../../proto/base/units.ts";
 import type { Rewind } from "../../../../proto/gen/release-data.ts";
@@ -49,6 +50,7 @@ export type StackEvent =
       readonly release?: number | undefined;
     }
   | FilesStored
+  | DataEvent
   | ExpiryEvent
   | RouteProgress;
 
@@ -135,13 +137,17 @@ export async function followDeployment(
 
 export function deploymentError(
   client: OperationClient,
-  { isRemoval, reason, rewind, stack, state }: Deployment,
+  { fill, isRemoval, reason, rewind, stack, state }: Deployment,
   { changed = true, warnings = [] }: { readonly changed?: boolean; readonly warnings?: readonly WarningText[] } = {},
 ): SwarmError {
   const undone = state === DeploymentState.ROLLED_BACK ? "was rolled back" : "is partly deployed";
   const outcome = rewind !== undefined ? rewindOutcome(rewind, stack) : changed ? undone : "is unchanged";
   const what = isRemoval ? `Failed to remove some resources from stack: ${stack}\n` : `stack ${stack} ${outcome}: `;
-  const message = [withBackupAges(what + reason, client.now()), ...warnings].join("\n");
+  const message = [
+    withBackupAges(what + reason, client.now()),
+    ...(fill?.privateError ? [fill.privateError] : []),
+    ...warnings,
+  ].join("\n");
   return new SwarmError("FailedPrecondition", message, { reason: because("deployment-failed", { stack }) });
 }
 
@@ -187,13 +193,15 @@ export async function watchSteps(
     control.watchDeployment({ stack: name, requestId: last?.requestId ?? requestId }, { signal: client.signal });
   try {
     return await follow(client, { open, isFirstCall: requestId === "" }, ({ deployment, steps, warnings }) => {
+      reportFill(onProgress, { fill: deployment?.fill, before: last?.fill });
       for (const step of steps) {
         onProgress(detach ? { kind: "step-planned", step } : { kind: "step", step, before: known.get(step.id) });
         known.set(step.id, step);
       }
       const resultOf = (current: Deployment): StackResult => {
         const all = [...known.values()];
-        const changed = current.rewind !== undefined || all.some(({ action }) => action !== Action.KEEP);
+        const changed =
+          current.rewind !== undefined || hasFilled(current.fill) || all.some(({ action }) => action !== Action.KEEP);
         return { deployment: current, warnings, steps: all, changed };
       };
       const isHeld = leavesHeldRollback && known.values().some(({ why }) => isReason(why, "rollback-held"));

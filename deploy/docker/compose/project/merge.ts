@@ -46,6 +46,7 @@ const BOTH: Readonly<Record<string, Rule>> = {
   "services.*.command": replaced,
   "services.*.entrypoint": replaced,
   "services.*.healthcheck.test": replaced,
+  "services.*.x-tsswarm.scrub.command": replaced,
   "services.*.tmpfs": inPlace((mount: string) => mount.split(":", 1)[0]),
   "services.*.x-tsswarm.routes": ({ base, over = [] }: Pair<readonly Route[]>) => {
     const taken = new Set(over.map(routeKey));

@@ -29,7 +29,7 @@ function timeZone(field: Field): string {
 }
 
 /** A string is run by the shell, as in a health check. */
-function command(field: Field): readonly string[] {
+export function command(field: Field): readonly string[] {
   const words = oneOrList(text)(field);
   if (words.join("").trim() === "") throw fieldError(field, "must not be empty");
   return field.node.kind === "list" ? words : ["/bin/sh", "-c", ...words];

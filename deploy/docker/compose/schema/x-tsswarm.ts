@@ -10,6 +10,7 @@ import { type Named, withErrorContext } from "../location.ts";
 import type { Extension, ExtensionScalar, Service } from "../types.ts";
 import { type Field, type Reader, fields, named, noteComposeOnly, oneOrList, pathOf, fieldError } from "./field.ts";
 import { routes } from "./routes.ts";
+import { scrub } from "./scrub.ts";
 import { text } from "./values.ts";
 
 export const EXTENSION = "x-tsswarm";
@@ -85,6 +86,7 @@ const KEYS: Readonly<Record<string, Reader<Extension[string]>>> = {
   [NETWORK_ADDRESSES]: named(oneOrList(scalar(checkAddress))),
   [SECRET_ENV]: named(text),
   routes,
+  scrub,
 };
 
 function unknownKey(field: Field): void {

@@ -31,7 +31,7 @@ import { withheldPrivileges } from "./privileges.ts";
 import { routeListOf } from "./routes.ts";
 import { type StackScope, fullName, warnIgnored, createMessage, orDefault, stackLabels } from "./scope.ts";
 import { checkPullPolicies, warnUnsupported } from "./unsupported.ts";
-import { withExtension } from "./x-tsswarm.ts";
+import { scrubOf, withExtension } from "./x-tsswarm.ts";
 import { autoscaleOf } from "./scaling.ts";
 import { withSidecars } from "../up/sidecars.ts";
 import { attempt } from "../read-context.ts";
@@ -142,6 +142,7 @@ function serviceSpec(
     anonymousVolumes: "",
     endpoint: part((each) => endpointOf(each, scope)),
     autoscale: part(autoscaleOf),
+    scrub: scrubOf(service),
     routes: part((each) => routeListOf(each, scope)),
     // Always set, for the same reason. `withBackups` adds the schedules.
     backups: { schedules: [] },

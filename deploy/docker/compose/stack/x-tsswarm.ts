@@ -1,11 +1,13 @@
 // Applies a service's `x-tsswarm` to the spec that its other keys produced, in the same way as the flags are applied.
 
 import { fromItems, typeOf } from "../../../../proto/fields/values.ts";
+import type { ScrubSpec } from "../../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { type Named, own, locationOf, errorAt, withErrorContext } from "../location.ts";
 import { networksOf } from "../schema/model.ts";
 import { EXTENSION, EXTENSION_SETTINGS, NETWORK_ADDRESSES, parseSetting } from "../schema/x-tsswarm.ts";
-import type { ExtensionScalar, Service } from "../types.ts";
+import { durationMs } from "../text/duration.ts";
+import type { ExtensionScalar, Scrub, Service } from "../types.ts";
 import { type StackScope, fullName } from "./scope.ts";
 import { withSharedVolumes } from "./scaling.ts";
 
@@ -26,6 +28,11 @@ export function withExtension(spec: NormalizedServiceSpec, service: Service, sco
     },
     withAddresses(withSharedVolumes(spec, service, scope), service, scope),
   );
+}
+
+export function scrubOf(service: Service): ScrubSpec | undefined {
+  const written = service[EXTENSION]?.["scrub"] as Scrub | undefined;
+  return written && { command: written.command ?? [], timeoutMs: durationMs(written.timeout) ?? 0 };
 }
 
 function withAddresses(spec: NormalizedServiceSpec, service: Service, scope: StackScope): NormalizedServiceSpec {

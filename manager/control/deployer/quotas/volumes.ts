@@ -84,7 +84,11 @@ export function volumeTotal(review: Review, requested: readonly Demand[] = []): 
  * `fillsTrash` is for an overwrite. It may take the total over the limit, so that a user at their limit can still repair
  * their data, but it is rejected from then on.
  */
-function checkTotal(review: Review, requested: readonly Demand[], { fillsTrash = false } = {}): void {
+export function checkTotal(
+  review: Review,
+  requested: readonly Demand[],
+  { fillsTrash = false }: { readonly fillsTrash?: boolean } = {},
+): void {
   const { volumeBytes: limit = Infinity } = review.user.spec.limits;
   const [total, trashed] = [volumeTotal(review, requested), trashBytes(review)];
   if (total <= limit || (total <= volumeTotal(review) && !(fillsTrash && trashed > 0))) return;

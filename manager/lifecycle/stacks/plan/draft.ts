@@ -3,6 +3,7 @@
 import type { Clock } from "../../../../proto/base/clock.ts";
 import { invalid, isSwarmError, rewrap } from "../../../../proto/base/errors.ts";
 import type { WarningText } from "../../../../proto/base/warning.ts";
+import type { DataFill } from "../../../../proto/gen/data-fills.ts";
 import type { NormalizedServiceSpec, NormalizedFileVersion } from "../../../../proto/model/objects.ts";
 import { type NormalizedStep, type NormalizedDeployment, stepTitle } from "../../../../proto/model/service/stack.ts";
 import type { Kind, Objects } from "../../../persistence/store/kinds.ts";
@@ -45,6 +46,7 @@ interface DraftOptions {
   readonly ignored: readonly string[];
   readonly needsUserns?: NeedsUserns | undefined;
   readonly redeploy?: Redeploy | undefined;
+  readonly refreshesData?: boolean | undefined;
 }
 
 /** Whether the caller may make this change only together with a user namespace. */
@@ -61,6 +63,9 @@ export class Draft {
   readonly needsUserns: NeedsUserns | undefined;
   /** Set if the stack comes from a release instead of from files. */
   readonly redeploy: Redeploy | undefined;
+  /** Its volumes get another stack's data, which its migrations have not seen. */
+  readonly refreshesData: boolean;
+  fill: DataFill | undefined;
   readonly steps: DraftStep[] = [];
   readonly warnings: WarningText[] = [];
   /** Undefined if the first error ends the plan. */
@@ -81,6 +86,7 @@ export class Draft {
     this.ignored = options.ignored;
     this.needsUserns = options.needsUserns;
     this.redeploy = options.redeploy;
+    this.refreshesData = options.refreshesData === true;
     this.real = options.real;
     this.view = { ...this.#tables.reads, version: 0 };
     for (const kind of COPIED) for (const object of this.real[`${kind}s`].all()) this.#put(kind, object);

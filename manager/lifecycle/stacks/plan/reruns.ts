@@ -38,7 +38,7 @@ export function withReruns(draft: Draft, changes: readonly ServiceChange[]): rea
     const inherits = task.container.mounts.some(({ source, volumeNoCopy }) => volumeNoCopy && refilled.has(source));
     const why = whyRerun(draft, requested, awaited.has(own) || inherits);
     const change = why === undefined ? requested : forced(requested, why);
-    if (change.action !== Action.KEEP) for (const name of change.after) awaited.add(name);
+    if (change.action !== Action.KEEP || draft.refreshesData) for (const name of change.after) awaited.add(name);
     return change;
   });
   return judged.reverse();

@@ -40,9 +40,11 @@ export interface ServiceChange extends OrderedService {
 export function changeOf(draft: Draft, requested: OrderedService): ServiceChange {
   const { view, stack } = draft;
   const before = liveServiceNamed(view, requested.spec.name);
+  // Only stack files set a scrub, so one that they lack is removed rather than kept.
+  const declared = { ...requested.spec, scrub: requested.spec.scrub ?? { command: [], timeoutMs: 0 } };
   const written = {
     ...requested,
-    spec: withExplicitSharing(labelled(withRequiredUserns(draft, requested.spec, before?.spec), stack)),
+    spec: withExplicitSharing(labelled(withRequiredUserns(draft, declared, before?.spec), stack)),
   };
   const prepared = checkedScaling(
     preparedSpec(view, written, { before: before?.spec, isStored: draft.redeploy !== undefined }),

@@ -65,11 +65,12 @@ import { checkAvailable } from "../available.ts";
 import { type Operations, checkStart } from "../../../operations/blockers.ts";
 import { subject } from "../../../operations/source.ts";
 import { slowStartsOf } from "../rollout/slow-starts.ts";
+import { type FillDeps, planFill } from "../fill/plan.ts";
 import { renewalLosses } from "../plan/renewals.ts";
 import { protectByDeploy } from "../protection.ts";
 import { beginRewind, rewindOf } from "../data/begin-rewind.ts";
 
-export interface StackDeps extends ServiceDeps, NodeQueryDeps {
+export interface StackDeps extends ServiceDeps, NodeQueryDeps, FillDeps {
   readonly operations: Operations;
   /**
    * Throws if the caller may not carry out the plan. Except in a dry run, it runs in the transaction that stores it.
@@ -107,6 +108,7 @@ export async function* deployStack(
     needsUserns: deps.needsUserns,
     ignored: options.ignore,
     redeploy: options.redeploy,
+    refreshesData: options.dataFrom?.refreshes,
     deployment,
     clock: deps.clock,
     signal: context.signal,
@@ -144,6 +146,10 @@ export async function* deployStack(
     // A deployer may use no volume plugin, and should get that error from `admitStack` instead of one about a missing
     // driver.
     if (deps.admitStack === undefined) await checkVolumeDrivers(deps, draft, context.signal);
+    if (options.dataFrom === undefined) return;
+    // A deployer's plan is checked first, because the errors of the next step tell which volumes exist.
+    deps.admitStack?.(real, draft);
+    draft.fill = await planFill(deps, draft, { ...options.dataFrom, specs, signal: context.signal });
   };
   let changes: readonly WarningText[] = [];
   if (dryRun) {
@@ -197,7 +203,10 @@ export async function* deployStack(
           isByDeployer: deps.admitStack !== undefined,
         });
         const hasDefaultTimeout = options.timeoutMs === 0 ? true : undefined;
-        return { deployment: { ...deployment, timeoutMs, hasDefaultTimeout, rewind }, steps: draft.steps };
+        return {
+          deployment: { ...deployment, timeoutMs, hasDefaultTimeout, rewind, fill: draft.fill },
+          steps: draft.steps,
+        };
       },
       accept,
     ).catch(leaveToCaller);
@@ -205,6 +214,7 @@ export async function* deployStack(
   const after = deps.store.view();
   yield {
     release: dryRun ? undefined : after.stackVersions.get(releaseIdOf(deploymentOf(after, info)?.id ?? ""))?.number,
+    fill: draft.fill,
     steps: [],
     obstacles: draft.obstacles?.slice(0, WARNINGS_MAX) ?? [],
     warnings: [...changes, ...draft.warnings].slice(0, WARNINGS_MAX),

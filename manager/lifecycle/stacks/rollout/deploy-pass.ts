@@ -8,6 +8,7 @@ import type { Stalls } from "../../../operations/stall-clock.ts";
 import { type NewId, type Pass, type TimedRun, earlier, visit } from "../../../mechanisms/passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
+import { awaitsFill } from "../fill/advance.ts";
 import { ReachCheck } from "./reach-check.ts";
 import { advanceRollback } from "./rollback.ts";
 import { advanceRollout } from "./rollout.ts";
@@ -107,6 +108,7 @@ function advance(turn: Turn, reach: ReachCheck): UnixMs | null {
   const { deployment, now } = turn;
   const { rewind } = deployment;
   if (deployment.state !== DeploymentState.DEPLOYING) reach.forget(deployment.id);
+  if (awaitsFill(turn)) return now + POLL_MS;
   if (hasEnded(deployment)) return clearUp(turn);
   if (deployment.state === DeploymentState.STORING) return turn.isOverdue ? forget(turn) : deployment.deadlineAtMs;
   if (postponeDeadline(turn)) return now + POLL_MS;

@@ -2,6 +2,7 @@
 
 import { isReason } from "../../../../proto/base/reason.ts";
 import { shortList } from "../../../../proto/base/text.ts";
+import { DataFill_Phase as Fill } from "../../../../proto/gen/data-fills.ts";
 import { DeploymentStep_State } from "../../../../proto/gen/stacks.ts";
 import {
   DeploymentState,
@@ -47,7 +48,9 @@ function running(view: ReadTx, deployment: NormalizedDeployment): Running {
   const steps = view.deploymentSteps
     .byDeployment(id)
     .filter((step) => step.state === DeploymentStep_State.STARTED || step.state === DeploymentStep_State.UNDOING);
-  const names = steps.length === 0 ? "" : shortList(steps.map(stepTitle), STEPS_NAMED_MAX);
+  const isFilling = state === DeploymentState.DEPLOYING && (deployment.fill?.phase ?? Fill.DONE) !== Fill.DONE;
+  const beforeSteps = isFilling ? "the data of its volumes" : "";
+  const names = steps.length === 0 ? beforeSteps : shortList(steps.map(stepTitle), STEPS_NAMED_MAX);
   const ofSteps = state === DeploymentState.ROLLING_BACK ? `the rollback of ${names || "the stack"}` : names;
   const usual = deployment.rewind?.phase === RewindPhase.RESTORING ? "the restore of its volumes" : ofSteps;
   const [slow] = slowStartsOf(view, deployment);

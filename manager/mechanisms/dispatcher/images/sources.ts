@@ -3,7 +3,7 @@
 
 import { isIPv6 } from "node:net";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
-import { seedOf } from "../../../../proto/model/volume/jobs.ts";
+import { commandsOf, seedOf } from "../../../../proto/model/volume/jobs.ts";
 import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import type {
@@ -185,6 +185,8 @@ export class ImageSources {
       imageDigestOf(image) === digest && (stack === undefined || stack === image.files?.stack);
     const seeds = volumeJobs.byNode(nodeId).flatMap((job) => seedOf(job) ?? []);
     if (seeds.map(seedImageOf).some(isIt)) return true;
+    const commands = volumeJobs.byNode(nodeId).flatMap(commandsOf);
+    if (commands.some(({ container }) => container !== undefined && isIt(container))) return true;
     return tasks
       .byNode(nodeId)
       .some(

@@ -21,7 +21,7 @@ import { copyOn } from "../copies.ts";
 import { createJob } from "../jobs.ts";
 import { noDestinationText } from "./jobs.ts";
 import { whyNotStoppable } from "./restore-stop.ts";
-import { restoreTargetOf } from "./restore-target.ts";
+import { type RestoreTarget, restoreTargetOf } from "./restore-target.ts";
 import { type Replacement, tasksInTheWay, whyNotReplaceable } from "./restores.ts";
 import { currentCopies } from "./source.ts";
 import { ownersOf } from "./users.ts";
@@ -39,6 +39,14 @@ export interface NewRestore {
   readonly source?: RestoreSource;
   /** The backup holds earlier data of the volume's current copy. */
   readonly keepsHistory?: boolean;
+  /** For `--data-from`, whose services may not exist yet: what its plan decided. `backup.stack` is the target. */
+  readonly fill?: {
+    readonly deploymentId: string;
+    readonly author: string;
+    readonly byDeployer: boolean;
+    readonly mount: Mount;
+    readonly target: RestoreTarget;
+  };
   /** The volume to write. */
   readonly volume: string;
   readonly newId: NewId;
@@ -73,19 +81,22 @@ export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunResto
   if (tx.volumeRestores.count() >= RESTORES_MAX) throw exhausted("too many volumes were restored in the last hour");
   const [destination] = tx.backupDestinations.byName(destinationName);
   if ((destination ?? seed ?? source) === undefined) throw notFound(noDestinationText(destinationName));
-  const mounts = ownersOf(tx, volume).map((owner) => owner.mount);
+  const { fill } = request;
+  const mounts = fill ? [fill.mount] : ownersOf(tx, volume).map((owner) => owner.mount);
   const sized = mounts.find((mount) => sizedOptionsOf(mount) !== undefined);
   const mount = sized ?? mounts[0];
   const options = request.restoreOptions?.(tx, request, mount) ?? sized?.volumeOptions;
-  const { needs, node, services, warnings } = restoreTargetOf(tx, {
-    name: volume,
-    source: backup.volume,
-    limits: request.limits,
-    node: request.node,
-    isSized: options !== undefined || backup.capacityBytes > 0,
-    needsRestic: (seed ?? source) === undefined,
-    from: source,
-  });
+  const { needs, node, services, warnings } =
+    fill?.target ??
+    restoreTargetOf(tx, {
+      name: volume,
+      source: backup.volume,
+      limits: request.limits,
+      node: request.node,
+      isSized: options !== undefined || backup.capacityBytes > 0,
+      needsRestic: (seed ?? source) === undefined,
+      from: source,
+    });
   const tasks = tasksInTheWay(tx, { volume, services, nodeId: node.id });
   const users = [...services, ...tasks.map(({ serviceName }) => serviceName)];
   authorize?.(tx, { volume, services: users, nodeId: node.id, stack: backup.stack });
@@ -107,8 +118,9 @@ export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunResto
       services,
       needs,
       source,
-      author: tx.author,
-      ...(authorize !== undefined && { byDeployer: true }),
+      deploymentId: fill?.deploymentId,
+      author: fill?.author ?? tx.author,
+      ...((authorize !== undefined || fill?.byDeployer === true) && { byDeployer: true }),
       phaseAtMs: tx.atMs,
     }),
   );
@@ -117,7 +129,7 @@ export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunResto
     tasks.flatMap((task) => whyInTheWay(tx, task, request) ?? [])[0] ??
     whyNotReplaceable(tx, restore);
   if (refusal !== undefined) throw preconditionError(refusal);
-  const stack = authorize === undefined ? "" : backup.stack;
+  const stack = (authorize ?? fill) === undefined ? "" : backup.stack;
   const label = stack === "" ? mount?.volumeStack : stack;
   const isCurrent = currentCopies(tx, volume).some((copy) => copy.nodeId === node.id && copy.stack === backup.stack);
   const keepsHistory = request.keepsHistory === true && isCurrent;
@@ -130,6 +142,7 @@ export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunResto
     seed,
     source,
     keepsHistory: keepsHistory || undefined,
+    isFromOtherStack: fill && true,
     options: options ?? {},
     labels: { ...restoredLabels(mount, tx.atMs), ...(label === undefined ? {} : { [STACK_LABEL]: label }) },
   });

@@ -1,9 +1,11 @@
 // What backups and restores have in common: when a destination can be used, and when a job has failed.
 
+import { sum } from "../../../../proto/base/arrays.ts";
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { humanDuration } from "../../../../proto/base/units.ts";
 import type { BackupDestination } from "../../../../proto/gen/backups.ts";
 import { isDown, nodeName } from "../../../../proto/model/node.ts";
+import { commandsOf } from "../../../../proto/model/volume/jobs.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
@@ -43,6 +45,6 @@ export function jobDeadline(job: NormalizedVolumeJob, stalls: Stalls): UnixMs {
 
 /** A command reports no progress, so its own timeout extends the job's limit. */
 function commandMsOf({ status, work }: NormalizedVolumeJob): number {
-  if (work?.$case === "restoreTest") return work.value.command?.timeoutMs ?? 0;
-  return work?.$case === "backup" && status.doneBytes === 0 ? (work.value.preCommand?.timeoutMs ?? 0) : 0;
+  if (work?.$case !== "backup") return sum(commandsOf({ work }).map(({ timeoutMs }) => timeoutMs));
+  return status.doneBytes === 0 ? (work.value.preCommand?.timeoutMs ?? 0) : 0;
 }

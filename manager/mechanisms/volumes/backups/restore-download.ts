@@ -16,6 +16,7 @@ import {
   type Replacement,
   type VolumeRestoreStep,
   groupOf,
+  isHeldByDeployment,
   jobOf,
   tasksInTheWay,
   whyNotReplaceable,
@@ -29,6 +30,7 @@ export function checkDownload(
   restore: NormalizedVolumeRestore,
   stalls: Stalls,
 ): VolumeRestoreStep | "ready" {
+  if (isHeldByDeployment(tx, restore)) return Infinity;
   const own = checkOwn(tx, restore, stalls);
   if (typeof own === "object") return own;
   const group = groupOf(tx, restore);

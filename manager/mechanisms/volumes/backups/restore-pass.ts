@@ -47,6 +47,7 @@ export class VolumeRestorePass implements Pass {
 
   observe({ kind, object }: StoreEvent): void {
     this.#isDirty ||= WATCHED_KINDS.has(kind) || (kind === "task" && this.#watchesTasks);
+    this.#isDirty ||= kind === "deployment" && object.fill !== undefined;
     if (kind === "volume" && awaitsActivation(object)) this.#activating.add(object.id);
   }
 

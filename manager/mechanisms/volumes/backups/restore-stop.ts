@@ -12,7 +12,7 @@ import type { NormalizedVolumeRestore } from "../../../../proto/model/volume/obj
 import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { whyHeldBack } from "./restore-download.ts";
 import { unreservedNodes } from "./restore-reservations.ts";
-import { groupOf, tasksInTheWay } from "./restores.ts";
+import { groupOf, isHeldByDeployment, tasksInTheWay } from "./restores.ts";
 
 /**
  * The tasks that restores with `--stop` need stopped now. To avoid a needless outage, none is stopped until the nodes
@@ -22,6 +22,7 @@ export function tasksToStop(tx: WriteTx): readonly NormalizedTask[] {
   const isClear = (restore: NormalizedVolumeRestore): boolean =>
     restore.error === "" &&
     !isStagingBeside(tx, restore) &&
+    !isHeldByDeployment(tx, restore) &&
     unreservedNodes(tx, restore).length === 0 &&
     whyHeldBack(tx, restore) === undefined;
   return tx.volumeRestores

@@ -57,7 +57,9 @@ export interface RestoreRequest {
   /** The source, if it is on a node. */
   readonly from?: RestoreSource | undefined;
   /** Those of the deployer who requests it. */
-  readonly limits?: NodeNeeds | undefined;
+  readonly limits?: NodeNeeds | readonly NodeNeeds[] | undefined;
+  /** The node's release must have this format level. */
+  readonly level?: number;
   /** The resource limits of a restore test's command. */
   readonly enforced?: readonly LimitKind[] | undefined;
 }
@@ -159,9 +161,10 @@ function bestOf(
 
 function whyUnusable(
   node: NormalizedNode,
-  { enforced = [], isSized, needsRestic = true }: RestoreRequest,
+  { enforced = [], isSized, level = 0, needsRestic = true }: RestoreRequest,
 ): string | undefined {
   if (node.status.state !== NodeStatus_State.READY) return `node ${nodeName(node)} is not ready: wait for it`;
+  if (levelOfVersion(node.description.engineVersion) < level) return `node ${nodeName(node)} is too old: upgrade it`;
   const [unfit] = unenforcedOn(node, enforced).map((kind) => rejectedByLimit(node, kind));
   if (unfit !== undefined) return `node ${nodeName(node)} cannot run the command (${unfit.message}): ${unfit.remedy}`;
   return (

@@ -2,8 +2,10 @@
 
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
+import { DataFill_Phase } from "../../../../proto/gen/data-fills.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import type { NormalizedNode, NormalizedTask, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
+import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { restoreSourceFlag } from "../../../../proto/model/volume/restore-source.ts";
 import type { NormalizedVolumeJob, NormalizedVolumeRestore } from "../../../../proto/model/volume/objects.ts";
 import { isOnHost } from "../../../../proto/model/volume/host-path.ts";
@@ -35,6 +37,16 @@ export function jobOf(
   return tx.volumeJobs.byOwner(id).find(({ work }) => work?.$case === kind);
 }
 
+/**
+ * Whether the restore's deployment does not allow it to install its copy, which may not be scrubbed yet. The deployment
+ * then watches the restore's job, and ends the restore if it fails.
+ */
+export function isHeldByDeployment(tx: ReadTx, { deploymentId }: VolumeRestore): boolean {
+  if (deploymentId === undefined) return false;
+  const { fill, state } = tx.deployments.get(deploymentId) ?? {};
+  return state !== DeploymentState.DEPLOYING || fill?.phase !== DataFill_Phase.INSTALLING;
+}
+
 /** Includes the restore itself. */
 export function groupOf(tx: ReadTx, restore: NormalizedVolumeRestore): readonly NormalizedVolumeRestore[] {
   return restore.groupId === ""
@@ -63,6 +75,8 @@ export function awaitedVolumeRestore(tx: ReadTx, task: NormalizedTask): string |
   if (active !== undefined) return `it is waiting for the restore of volume ${active.volume} on ${active.hostname}`;
   const [failed] = restores.filter((each) => isLeftBehind(tx, each)).sort((a, b) => b.phaseAtMs - a.phaseAtMs);
   if (failed === undefined) return undefined;
+  if (failed.deploymentId !== undefined)
+    return "only some of its volumes were filled: deploy again with --data-from and --refresh-data";
   const { destinationName, volume } = failed;
   const from = destinationName === "" ? "" : `--from ${destinationName} `;
   return `only some of its volumes were restored: run "tsswarm volume restore ${volume} ${from}${restoreSourceFlag(failed)} --overwrite --stop"`;

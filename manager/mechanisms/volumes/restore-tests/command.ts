@@ -1,4 +1,4 @@
-// Derives the container that runs a restore test's command from a service.
+// Derives the container that runs a restore test's or a scrub's command from a service.
 // Invariant: it has nothing that the service's tasks lack, and nothing through which it could reach them or their data.
 
 import { preconditionError } from "../../../../proto/base/errors.ts";
@@ -38,28 +38,43 @@ export function testCommandOf(
   { mount, service, slot }: VolumeOwner,
   { id, node, spec }: { readonly id: string; readonly node: NormalizedNode; readonly spec: RestoreTestSpec },
 ): RestoreTestCommand {
+  const copyOf = ({ source, type }: Mount): string | undefined =>
+    type === mount.type && source === mount.source ? "" : undefined;
+  return commandOnCopies({ service, slot }, { ...spec, id, node, copyOf });
+}
+
+interface CommandRequest extends Pick<RestoreTestSpec, "command" | "timeoutMs"> {
+  readonly id: string;
+  readonly node: NormalizedNode;
+  /** The source by which the job finds its copy of the mount's volume, or undefined to leave the mount out. */
+  readonly copyOf: (mount: Mount) => string | undefined;
+}
+
+export function commandOnCopies(
+  { service, slot }: Pick<VolumeOwner, "service" | "slot">,
+  { command, copyOf, id, node, timeoutMs }: CommandRequest,
+): RestoreTestCommand {
   const { container, limits } = service.spec.task;
   const { hostname, platform = Platform.create() } = node.description;
   const task = normalizeTask({ ...Task.create({ id, nodeId: node.id }), ...nextTaskOf(service, slot) });
   const context = templateContextOf(task, { hostname, platform });
   const mounts = container.mounts.flatMap((each) => {
-    const { readOnly, source, type, volumeSubpath } = each;
+    const { readOnly, type, volumeSubpath } = each;
     const target = renderTemplate(each.target, context);
     if (type === Mount_Type.TMPFS) return { ...each, target };
-    return type === mount.type && source === mount.source
-      ? Mount.create({ type, target, readOnly, volumeSubpath })
-      : [];
+    const source = copyOf(each);
+    return source === undefined ? [] : Mount.create({ type, source, target, readOnly, volumeSubpath });
   });
   return {
     container: {
       ...ContainerSpec.create(),
       ...Object.fromEntries(INHERITED.map((key) => [key, container[key]])),
-      command: spec.command,
+      command,
       env: container.env.map((entry) => renderTemplate(entry, context)),
       mounts,
     },
     limits,
-    timeoutMs: spec.timeoutMs || TEST_TIMEOUT_DEFAULT_MS,
+    timeoutMs: timeoutMs || TEST_TIMEOUT_DEFAULT_MS,
     serviceId: service.id,
   };
 }

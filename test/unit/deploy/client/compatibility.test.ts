@@ -56,6 +56,8 @@ const mount = (parts: object): Call[] => container({ mounts: [{ type: Mount_Type
 const REQUESTS: Record<string, Call[]> = {
   "--allow-metadata": container({ allowMetadata: true }),
   "--anonymous-volumes": service({ anonymousVolumes: "keep" }),
+  "x-tsswarm.scrub": service({ scrub: { command: ["true"] } }),
+  "--data-from": [["deployStack", { options: { dataFrom: { stack: "production" } } }]],
   "--renew-anon-volumes": [
     ...service({ task: { volumeRenewal: "past" } }),
     ["deployStack", { part: { services: [{ spec: ServiceSpec.create({ task: {} }), renewsVolumes: true }] } }],
