@@ -21,7 +21,7 @@ async function ci(line: string, expected = 0): Promise<string> {
   return code === 0 ? stdout : stderr;
 }
 
-test("a preview's volumes count against the quota until down -v removes every copy", async () => {
+test("a preview's volumes count against the quota until every copy has left the trash", async () => {
   const db = { image: "tsswarm/demo:1", stop_grace_period: "0s", volumes: ["data:/data"] };
   const volumes = { data: { driver_opts: { size: "128M", replicas: "2" } }, "pr-1_kept": { external: true } };
   mkdirSync(`${lab.scratch}/app`);
@@ -29,6 +29,7 @@ test("a preview's volumes count against the quota until down -v removes every co
   await lab.run("volume", "create", "pr-1_audit");
   await lab.run("volume", "create", "--label", "com.docker.stack.namespace=pr-1", "pr-1_kept");
   await ci(`up -f ${FILE} -p pr-1`);
+  await lab.run("exec", "pr-1_db.1", "sh", "-c", "echo row > /data/rows");
   for (const plan of ["", " --plan"]) assert.match(await ci(`up -f ${FILE} -p pr-2${plan}`, 1), /would total 512MiB/);
   assert.equal(await ci("volume ls -q"), "pr-1_data\npr-1_kept\n");
   assert.equal(await ci("volume inspect -f {{.Options.size}} pr-1_data"), "128M\n");
@@ -36,6 +37,9 @@ test("a preview's volumes count against the quota until down -v removes every co
   assert.match(await ci("volume ls --cluster"), /pr-1_data .* replica/);
   await ci(`down -v -f ${FILE} -p pr-1`);
   assert.equal(await ci("volume ls --cluster -q"), "pr-1_kept\n");
+  assert.match(await ci(`up -f ${FILE} -p pr-2 --plan`, 1), /MiB of that is in the trash/);
+  assert.match(await ci("trash purge -y pr-1", 1), /requires the admin role/);
+  await lab.run("trash", "purge", "-y", "pr-1");
   await ci(`up -f ${FILE} -p pr-2 --plan`);
   await ci("volume rm pr-1_kept");
   assert.equal(await ci("volume ls --cluster -q"), "");

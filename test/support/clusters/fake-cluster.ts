@@ -6,6 +6,7 @@ import { Advisor } from "../../../manager/features/autoscale/advisor.ts";
 import type { NodeReports } from "../../../manager/lifecycle/stacks/unreachable.ts";
 import type { RouterStates } from "../../../manager/mechanisms/routing/list.ts";
 import { PassRunner } from "../../../manager/mechanisms/passes/pass-runner.ts";
+import type { Pass } from "../../../manager/mechanisms/passes/pass.ts";
 import { leaderPasses } from "../../../manager/features/catalog.ts";
 import { allocateSubnets, poolsOf } from "../../../manager/mechanisms/addresses/subnets.ts";
 import { CanaryObserver } from "../../../manager/mechanisms/orchestrator/canary/observer.ts";
@@ -298,7 +299,7 @@ export class FakeCluster {
       termState: this.termState,
       openRequests: this.openRequests,
       ...this.reports,
-    });
+    }).map((pass) => (pass.name === "trash period" ? withoutTimer(pass) : pass));
     return new PassRunner({ passes, stallClock: this.stallClock, logger: silentLogger, strict: true });
   }
 
@@ -310,6 +311,15 @@ export class FakeCluster {
     if (state === TaskState.READY && task.desiredState === TaskState.READY) return undefined;
     return STEPS[STEPS.indexOf(state) + 1];
   }
+}
+
+/** The trash counts its period in minutes for days, so `settle` would never end, or would empty it. */
+function withoutTimer(pass: Pass): Pass {
+  return {
+    name: pass.name,
+    observe: (event) => pass.observe(event),
+    run: (tx, now, ...rest) => (pass.run(tx, now, ...rest) === now ? now : null),
+  };
 }
 
 const STEPS: readonly State[] = [

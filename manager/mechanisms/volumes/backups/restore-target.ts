@@ -90,8 +90,9 @@ export function placeRestore(tx: ReadTx, request: RestoreRequest): RestorePlacem
   const book = bookAfterRestores(tx, rule.users);
   const loads = [...book.all()].filter(({ node }) => (only.length > 0 ? only.includes(node.id) : !isLost(tx, node.id)));
   // Restoring a volume's own backup on the node that has the volume puts no data in a new place, so the placement rule
-  // is not checked there.
-  const exempt = (request.source ?? name) === name ? current : [];
+  // is not checked there. Neither does a restore from a node's trash.
+  const isOwn = (request.source ?? name) === name;
+  const exempt = request.from?.data?.$case === "trashEntryId" ? [request.from.nodeId] : isOwn ? current : [];
   const reasons = loads.map(
     (load) =>
       whyUnusable(load.node, request) ??

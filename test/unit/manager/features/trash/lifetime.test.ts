@@ -1,0 +1,160 @@
+// How volumes enter the managers' trash and when they leave it: reports, the period, purges and full disks.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { alerts } from "../../../../../manager/features/trash/alerts.ts";
+import { purgeTrash } from "../../../../../manager/features/trash/purge.ts";
+import { restartTrashPeriods } from "../../../../../manager/features/state-backup/restore-trash.ts";
+import { checkTrashRoom } from "../../../../../manager/mechanisms/trash/items.ts";
+import { Remover_Role as Role } from "../../../../../proto/gen/trashed-volumes.ts";
+import { User, UserRole } from "../../../../../proto/gen/users.ts";
+import { VolumeJobStatus_State as State } from "../../../../../proto/gen/volume-jobs.ts";
+import { normalizeUser } from "../../../../../proto/model/users/user.ts";
+import { VolumeCluster } from "../../../../support/clusters/volume-cluster.ts";
+import { reportTrash, trashEntry, trashOf } from "../../../../support/manager/trash-reports.ts";
+
+const MINUTE_MS = 60_000;
+const DAY_MINUTES = 1_440;
+
+function pass(cluster: VolumeCluster, minutes: number, stepMinutes = 2): void {
+  cluster.run();
+  for (let left = minutes; left > 0; left -= stepMinutes) {
+    cluster.nowMs += Math.min(left, stepMinutes) * MINUTE_MS;
+    cluster.run();
+  }
+}
+
+function withPeriod(minutes: number): VolumeCluster {
+  const cluster = new VolumeCluster();
+  const stored = cluster.view.clusters.all()[0] ?? assert.fail();
+  cluster.commit((tx) =>
+    tx.clusters.update({ ...stored, spec: { ...stored.spec, trashPeriodMs: minutes * MINUTE_MS } }),
+  );
+  reportTrash(cluster, "a", [trashEntry(1, "shop_data")]);
+  return cluster;
+}
+
+function endJob(cluster: VolumeCluster, state: State): void {
+  const [job, ...others] = cluster.view.volumeJobs.all();
+  assert.ok(job?.work?.$case === "purge" && others.length === 0);
+  cluster.commit((tx) => tx.volumeJobs.update({ ...job, status: { ...job.status, state, changedAtMs: tx.atMs } }));
+  cluster.run();
+}
+
+test("a report changes only its node's items within its page, and skips invalid entries", () => {
+  const cluster = new VolumeCluster();
+  const entries = [trashEntry(1, "shop_one", { nodeId: "b" }), trashEntry(2, "shop_two"), trashEntry(3, "../etc")];
+  for (const node of ["a", "b"]) reportTrash(cluster, node, entries);
+  assert.deepEqual(trashOf(cluster), ["a shop_one", "a shop_two", "b shop_one", "b shop_two"]);
+  reportTrash(cluster, "a", [], { after: entries[0]?.id ?? "" });
+  assert.deepEqual(trashOf(cluster), ["a shop_one", "b shop_one", "b shop_two"]);
+  reportTrash(cluster, "c", [trashEntry(1, "x_y", { remover: { author: `\u001B[2J${"x".repeat(999)}` } })]);
+  assert.match(cluster.view.trashItems.byNode("c")[0]?.author ?? "", /^\?\[2Jx{251}$/);
+  const tooMany = Array.from({ length: 101 }, (_, index) => trashEntry(index, "shop_data"));
+  assert.throws(() => reportTrash(cluster, "a", tooMany), { code: "InvalidArgument" });
+  cluster.removeNode("b");
+  cluster.run();
+  assert.deepEqual(trashOf(cluster), ["a shop_one", "c x_y"]);
+});
+
+test("a full trash rejects removals in that stack only, and a report can empty it at once", () => {
+  const cluster = new VolumeCluster();
+  for (let from = 0; from < 1_000; from += 100) {
+    const page = Array.from({ length: 100 }, (_, index) => trashEntry(from + index + 1, "shop_data"));
+    reportTrash(cluster, "a", page, { after: trashEntry(from, "").id });
+  }
+  assert.throws(() => checkTrashRoom(cluster.view, "shop"), /the trash is full, with 1000 items of stack shop/);
+  checkTrashRoom(cluster.view, "bank");
+  reportTrash(cluster, "a", []);
+  assert.deepEqual(trashOf(cluster), []);
+});
+
+test("a volume is purged after three days, whatever age its node claims, and the job is retried", () => {
+  const cluster = new VolumeCluster();
+  reportTrash(cluster, "a", [trashEntry(1, "shop_data", { ageMs: 30 * DAY_MINUTES * MINUTE_MS })]);
+  pass(cluster, 3 * DAY_MINUTES - 1);
+  assert.deepEqual(trashOf(cluster), ["a shop_data"]);
+  cluster.lose("a");
+  pass(cluster, 1);
+  assert.deepEqual([trashOf(cluster), cluster.view.volumeJobs.count()], [["a shop_data purging"], 0]);
+  cluster.bringBack("a");
+  cluster.run();
+  endJob(cluster, State.FAILED);
+  pass(cluster, 1);
+  endJob(cluster, State.SUCCEEDED);
+  assert.deepEqual([trashOf(cluster), cluster.view.volumeJobs.count()], [[], 0]);
+});
+
+test("neither jumps of the clock nor outages count, and a new leader continues the count", () => {
+  const cluster = withPeriod(100);
+  pass(cluster, 50);
+  pass(cluster, 30 * DAY_MINUTES, 30 * DAY_MINUTES);
+  cluster.nowMs -= 60 * DAY_MINUTES * MINUTE_MS;
+  cluster.run();
+  cluster.loseLeader(10 * DAY_MINUTES * MINUTE_MS, "restarted");
+  pass(cluster, 46);
+  assert.deepEqual(trashOf(cluster), ["a shop_data"]);
+  pass(cluster, 4);
+  assert.deepEqual(trashOf(cluster), ["a shop_data purging"]);
+});
+
+test("a restored state starts the period again", async () => {
+  const cluster = withPeriod(100);
+  pass(cluster, 98);
+  await restartTrashPeriods(cluster.store);
+  cluster.newLeader();
+  pass(cluster, 98);
+  assert.deepEqual(trashOf(cluster), ["a shop_data"]);
+});
+
+test("a purge that names a volume on a node that is down marks nothing", () => {
+  const cluster = withPeriod(100);
+  reportTrash(cluster, "b", [trashEntry(1, "shop_logs")]);
+  cluster.lose("b");
+  const itemIds = ["a", "b"].flatMap((node) => cluster.view.trashItems.byNode(node)).map(({ id }) => id);
+  assert.throws(() => cluster.commit((tx) => purgeTrash(tx, { itemIds })), /node host-b, which is down/);
+  assert.deepEqual(trashOf(cluster), ["a shop_data", "b shop_logs"]);
+});
+
+const alertOf = ({ nowMs, view }: VolumeCluster): string => JSON.stringify(alerts[0]?.find(view, "a", nowMs));
+const aged = (number: number, name: string, more = {}) =>
+  trashEntry(number, name, { ageMs: (10 - number) * MINUTE_MS, sizeBytes: 100, ...more });
+
+test("on a full disk the alert comes first, and then only as many of the oldest volumes go as needed", () => {
+  const cluster = new VolumeCluster();
+  const entries = [
+    aged(1, "ci_data", { remover: { isDeployer: true } }),
+    ...["one", "two", "three"].map((name, index) => aged(index + 2, `shop_${name}`)),
+  ];
+  reportTrash(cluster, "a", entries);
+  assert.equal(alertOf(cluster), '"well"');
+  for (const _ of [1, 2]) reportTrash(cluster, "a", entries, { excessBytes: 150 });
+  assert.match(alertOf(cluster), /holds 4 volumes \(400B\), and shop_one, shop_two, shop_three will go early/);
+  assert.ok(!trashOf(cluster).join().includes("purging"));
+  cluster.nowMs += 5_000;
+  for (const _ of [1, 2]) reportTrash(cluster, "a", entries, { excessBytes: 150 });
+  assert.deepEqual(trashOf(cluster), ["a ci_data", "a shop_one purging", "a shop_three", "a shop_two purging"]);
+  reportTrash(cluster, "a", []);
+  assert.match(alertOf(cluster), /it has purged shop_one, shop_two early/);
+});
+
+test("while a deployer can fill the disk, only a replica whose home is within reach goes early", () => {
+  const cluster = new VolumeCluster();
+  const user = normalizeUser(User.fromPartial({ id: "u1", spec: { name: "ci", role: UserRole.DEPLOYER } }));
+  cluster.commit((tx) => tx.users.create(user));
+  const replica = (number: number, name: string) =>
+    aged(number, name, { remover: { removalId: name, role: Role.REPLICA } });
+  reportTrash(cluster, "b", [aged(1, "shop_safe", { remover: { removalId: "shop_safe" } })]);
+  reportTrash(cluster, "c", [aged(1, "shop_cut", { remover: { removalId: "shop_cut" } })]);
+  cluster.lose("c");
+  const entries = [aged(1, "bank_only"), replica(2, "shop_last"), replica(3, "shop_cut"), replica(4, "shop_safe")];
+  for (const _ of [1, 2, 3]) {
+    reportTrash(cluster, "a", entries, { excessBytes: 1e9 });
+    cluster.nowMs += 5_000;
+  }
+  assert.deepEqual(
+    trashOf(cluster).filter((line) => line.endsWith("purging")),
+    ["a shop_safe purging"],
+  );
+  assert.match(alertOf(cluster), /none may go early/);
+});
