@@ -44,8 +44,11 @@ export function addTrash(command: Command, context: Context): void {
     .argument("<name>", "Its name or ID")
     .option("--as <string>", "Restore under this name")
     .option("-d, --detach", "Exit without waiting for the restore")
-    .action((ref: string, options: Pick<TrashRestoreRequest, "as" | "detach">) =>
-      restoreTrashed(context, { ...options, ref }),
+    .option("--no-rollback", "Leave a stack in place if one of its services fails")
+    .option("-y, --yes", "Do not prompt for confirmation")
+    .action(
+      (ref: string, options: Pick<TrashRestoreRequest, "as" | "detach" | "rollback"> & { readonly yes?: boolean }) =>
+        restoreTrashed(context, { ...options, ref, confirm: confirmUnless(context, options.yes) }),
     );
 
   command
@@ -77,7 +80,7 @@ export function restoreTrashed(context: Context, request: TrashRestoreRequest): 
           );
     });
     if (request.detach === true) return;
-    for (const row of rows.filter(({ kind }) => kind === "stack" || kind === "backups"))
+    for (const row of rows.filter(({ kind }) => kind !== "volume" && kind !== "replaced"))
       print(context, `Restored ${trashSubject({ ...row, name: request.as ?? row.name })}.`);
   });
 }

@@ -68,7 +68,15 @@ export const STACK_PROJECTS: Feature = {
 export const TRASH: Feature = {
   level: 5,
   what: "the trash",
-  fields: ["TrashItem", "Node.trashPressure?", "Cluster.spec.trashPeriodMs?", "VolumeJob.work.purge"],
+  fields: [
+    "TrashItem",
+    "Node.trashPressure?",
+    "Cluster.spec.trashPeriodMs?",
+    "VolumeJob.work.purge",
+    "TrashedObject",
+    "Deployment.trashItemId?",
+    "StackVersion.releasedAtMs?",
+  ],
   otherwise: "refuse",
 };
 

@@ -13,7 +13,7 @@ export function trashPeriodOf(spec: Pick<ClusterSpec, "trashPeriodMs"> | undefin
 }
 
 /** "replaced" is a volume's data that other data has overwritten. */
-export const TRASH_KINDS = ["volume", "replaced", "backups", "stack"] as const;
+export const TRASH_KINDS = ["volume", "replaced", "backups", "stack", "secret", "config", "variables"] as const;
 export type TrashKind = (typeof TRASH_KINDS)[number];
 
 /** The most items that one call purges. */

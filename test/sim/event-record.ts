@@ -94,7 +94,10 @@ export class EventRecord {
       outline = VolumeCopy.encode({ ...object.value, meta: undefined, disk: refreshed })
         .finish()
         .join();
-    } else return ["issuer", "stackVersion", "stackEnvironment", "stackProject"].includes(object?.$case ?? "");
+    } else
+      return ["issuer", "stackVersion", "stackEnvironment", "stackProject", "trashedObject"].includes(
+        object?.$case ?? "",
+      );
     const isSame = this.#outlines.get(object.value.id) === outline;
     this.#outlines.set(object.value.id, outline);
     const hasProgress = object.$case !== "volume" || object.value.disk !== undefined;

@@ -44,11 +44,14 @@ export async function remove(
 ): Promise<void> {
   // An unknown context is not an error of one stack.
   await context.control();
-  await forEachRef(context, names, (name) =>
-    showDeployment(context, (on) =>
-      removeStack(context, { name, claim, detach, expire, confirm: confirmUnless(context, yes) }, on),
-    ),
-  );
+  const { removeWithAdvice } = await import("../../client/operations/trash/undo-advice.ts");
+  await forEachRef(context, names, async (name) => {
+    const request = { name, claim, detach, expire, confirm: confirmUnless(context, yes) };
+    const advice = await removeWithAdvice(context, name, () =>
+      showDeployment(context, (on) => removeStack(context, request, on)),
+    );
+    if (advice !== undefined) inform(context, advice);
+  });
 }
 
 export async function removeWithVolumes(

@@ -3,6 +3,7 @@
 import type { TrashRow } from "../../../proto/gen/trash-control.ts";
 
 export function trashSubject({ kind, name }: Pick<TrashRow, "kind" | "name">): string {
+  if (kind === "variables") return `the variables of stack ${name.slice(0, name.lastIndexOf("/"))}`;
   if (kind === "backups") return `the backups of ${name === "" ? "the cluster's state" : `volume ${name}`}`;
   return kind === "replaced" ? `the replaced data of volume ${name}` : `${kind} ${name}`;
 }

@@ -73,6 +73,8 @@ function checkEvent(review: Review, event: StoreEvent): void {
     case "stackProject":
     case "stackProtection":
     case "stackVersion":
+    case "trashedObject":
+    case "trashItem":
       requireStack(user, event.object.stack);
       break;
     case "deploymentStep":

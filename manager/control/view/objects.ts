@@ -202,7 +202,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
 export const deployment: Mask<Deployment> = maskOf<Deployment>()(
   [
     ...(["id", "stack", "number", "requestId", "author", "isRemoval", "state", "timeoutMs", "deadlineAtMs"] as const),
-    ...(["hasDefaultTimeout", "noRollback", "failedTaskId"] as const),
+    ...(["hasDefaultTimeout", "noRollback", "failedTaskId", "trashItemId"] as const),
   ],
   {
     meta,

@@ -55,6 +55,7 @@ const VISIBLE: { readonly [K in Kind]: Visible<K> | typeof ADMINS_ONLY } = {
   expiration: objects.expiry,
   fileVersion: ADMINS_ONLY,
   trashItem: ADMINS_ONLY,
+  trashedObject: ADMINS_ONLY,
   stackEnvironment: ADMINS_ONLY,
   stackProject: ADMINS_ONLY,
   stackProtection: ADMINS_ONLY,

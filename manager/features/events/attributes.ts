@@ -181,6 +181,7 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
   stackProject: () => ({ type: "stack", about: {} }),
   stackProtection: ({ stack }) => ({ type: "protection", about: { name: stack, stack } }),
   stackVersion: () => ({ type: "stack", about: {} }),
+  trashedObject: () => ({ type: "trash", about: {} }),
   trashItem: ({ content, isPurging, name, stack }) => ({
     type: "trash",
     about: { name, stack, kind: content?.$case === "deployed" ? "stack" : content?.$case },

@@ -1,6 +1,5 @@
 // Begins the restores of volumes from the trash, each on the node that has its data.
 
-import type { UnixMs } from "../../../proto/base/clock.ts";
 import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { ListedBackup } from "../../../proto/gen/backup-control.ts";
 import type { RestoreTrashResponse } from "../../../proto/gen/trash-control.ts";
@@ -8,13 +7,13 @@ import { Remover_Role as Role } from "../../../proto/gen/trashed-volumes.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { shortTrashId } from "../../../proto/model/trash.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
-import { type VolumeItem, isVolumeItem, kindOf, restoreFrom } from "../../mechanisms/trash/items.ts";
+import { type VolumeItem, isVolumeItem, restoreFrom } from "../../mechanisms/trash/items.ts";
 import { type BegunRestore, beginVolumeRestore } from "../../mechanisms/volumes/backups/begin-restore.ts";
 import { hostOf, isHome } from "../../mechanisms/volumes/copies.ts";
 import { currentCopies } from "../../mechanisms/volumes/backups/source.ts";
 import { ownersOf } from "../../mechanisms/volumes/backups/users.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";
-import { type Row, isReachable, roleOf, rowsOf } from "./rows.ts";
+import { type Row, isReachable, roleOf } from "./rows.ts";
 import type { TrashDeps } from "./types.ts";
 
 type Deps = Pick<TrashDeps, "backupAccess" | "random">;
@@ -26,24 +25,6 @@ interface Request {
   readonly target?: string;
   readonly overwrite?: boolean;
   readonly stop?: boolean;
-}
-
-interface StackVolumes {
-  readonly stack: string;
-  /** When the stack was removed. */
-  readonly sinceMs: UnixMs;
-  /** When a later stack of that name was removed, if one was. */
-  readonly untilMs?: UnixMs;
-}
-
-/** Restores the volumes that were removed with a stack. Throws if one cannot be, such as when its name is taken. */
-export function beginStackVolumeRestores(deps: Deps, tx: WriteTx, removal: StackVolumes): BegunVolumes {
-  const { sinceMs, stack, untilMs = Infinity } = removal;
-  const items = tx.trashItems
-    .byStack(stack)
-    .filter((item) => kindOf(item) === "volume" && !item.isPurging)
-    .filter(({ removedAtMs }) => removedAtMs >= sinceMs && removedAtMs < untilMs);
-  return beginTrashedVolumes(deps, tx, { rows: newestPerVolume(rowsOf(items)) });
 }
 
 /** `rows` are newest first. */

@@ -6,6 +6,7 @@ import type { TrashKind } from "../../../proto/model/trash.ts";
 import { ownsStack } from "../../../proto/model/users/permissions.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { kindOf } from "../../mechanisms/trash/items.ts";
+import { restoreStack } from "./restore-stack.ts";
 import { beginTrashedVolumes, newestPerVolume } from "./restore-volumes.ts";
 import { type Row, describeRow, rowsMatching, rowsOf } from "./rows.ts";
 import type { TrashDeps } from "./types.ts";
@@ -32,13 +33,14 @@ function begin(
 ): Promise<Partial<RestoreTrashResponse>> {
   const item = request.rows[0]?.[0];
   switch (item?.content?.$case) {
+    case "deployed":
+      return restoreStack(deps, item, request);
     case "volume":
       return deps.store.update((tx) => beginTrashedVolumes(deps, tx, request));
     case "backups": {
       const itemIds = request.rows.flat().map(({ id }) => id);
       return deps.store.update((tx) => restoreBackups(tx, { ...request, itemIds })).then(() => ({}));
     }
-    case "deployed":
     case undefined:
       throw preconditionError(`this manager cannot restore ${request.ref}`);
   }

@@ -20,11 +20,11 @@ export function handlers(
 ): FeatureHandlers {
   const { clock, store } = deps;
   return {
-    createFile: (request) => createFile(deps, request),
+    createFile: (request, context) => createFile(deps, request, context),
     listFiles: paged(clock, (request) => listFiles(store.view(), request)),
     getFile: asHandler((request) => getFile(store.view(), request)),
     updateFile: (request) => updateFile(deps, request),
     setFile: (request, context) => setFile(deps, request, context),
-    removeFile: (request) => removeFile(deps, request),
+    removeFile: (request, context) => removeFile(deps, request, context),
   };
 }

@@ -21,16 +21,29 @@ import type { ServiceDeps } from "../services/services.ts";
 import { fieldError } from "../../mechanisms/validation/fields.ts";
 import { checkRestartKeepsCopies } from "../nodes/private-copies.ts";
 import { checkVersion } from "../../mechanisms/calls/versions.ts";
-import { addFile, addVersion, dropFile, findFile, hasSameContent } from "../../mechanisms/secret-store/stored.ts";
+import {
+  addFile,
+  addVersion,
+  checkUnused,
+  dropFile,
+  findFile,
+  hasSameContent,
+} from "../../mechanisms/secret-store/stored.ts";
 import { servicesReferencing, versionsIn } from "../../mechanisms/secret-store/usage.ts";
 import { checkFileLabels, fileKindName, validateFile } from "../../mechanisms/validation/secrets.ts";
 import { checkVariableContent } from "../../mechanisms/validation/secret-variables.ts";
 import { type Operations, checkStart } from "../../operations/blockers.ts";
 import { isMigrationRecord } from "../../../proto/model/migration-record.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { limitedUser } from "../../../proto/model/users/permissions.ts";
+import { removerOf } from "../services/trash/copies.ts";
+import { copyFile } from "../services/trash/file.ts";
+import { checkRoomForCopies } from "../services/trash/room.ts";
 
 export async function createFile(
   { operations, random, store }: ServiceDeps & { readonly operations: Operations },
   { kind, spec = FileSpec.create(), data }: CreateFileRequest,
+  context: CallContext,
 ): Promise<StoredFile> {
   const noun = fileKindName(kind);
   validateFile(noun, { spec, data });
@@ -38,6 +51,7 @@ export async function createFile(
   await store.update((tx) => {
     // A migration from Docker begins by storing its record.
     if (noun === "config" && isMigrationRecord(spec.labels)) checkStart(operations, tx, { kind: "migration" });
+    checkRoomForCopies(tx, { stack: spec.labels[STACK_LABEL], user: limitedUser(context) });
     addFile(tx, noun, { id, spec, data });
   });
   return findFile(store.view(), noun, id);
@@ -68,11 +82,20 @@ export async function updateFile(
  * services that use an older one.
  */
 export async function setFile(
-  { leaderId, store }: ServiceDeps,
+  deps: ServiceDeps,
   { kind, ref, data, replaces }: SetFileRequest,
   context: CallContext,
 ): Promise<SetFileResponse> {
+  const { leaderId, store } = deps;
   const noun = fileKindName(kind);
+  const remover = removerOf(deps, context);
+  const found = findFile(store.view(), noun, ref);
+  validateFile(noun, { spec: found.spec, data });
+  // A revision retains the version that its service uses, but nothing else would retain this one.
+  const isLost = servicesReferencing(store.view(), found.id).length === 0;
+  const isChanged = !hasSameContent(store.view(), found, { spec: found.spec, data });
+  const trash =
+    isLost && isChanged ? await copyFile(store, { ...remover, noun, file: found, isReplaced: true }) : undefined;
   const { id, ...outcome } = await store.update((tx) => {
     const before = findFile(tx, noun, ref);
     if (replaces !== undefined && replaces !== before.current) throw changedMeanwhile(noun, before.spec.name);
@@ -84,6 +107,7 @@ export async function setFile(
         if (variable.id === before.id)
           checkVariableContent({ ...variable, service: spec.name }, { ...before.spec, data });
     const unchanged = hasSameContent(tx, before, content);
+    if (!unchanged) trash?.(tx);
     const file = unchanged ? before : addVersion(tx, noun, content);
     const warnings = noun === "secret" && !unchanged ? checkRenewal(tx, file.spec.name, tx.atMs) : [];
     const serviceIds = users
@@ -98,11 +122,19 @@ export async function setFile(
   return { ...outcome, file: findFile(store.view(), noun, id) };
 }
 
-export async function removeFile({ store }: ServiceDeps, { kind, ref }: FileRequest): Promise<RemoveResponse> {
+export async function removeFile(
+  deps: ServiceDeps,
+  { kind, ref }: FileRequest,
+  context: CallContext,
+): Promise<RemoveResponse> {
+  const { store } = deps;
   const noun = fileKindName(kind);
-  return store.update((tx) => {
-    const file = findFile(tx, noun, ref);
-    dropFile(tx, noun, file);
-    return { id: file.id };
+  const file = findFile(store.view(), noun, ref);
+  checkUnused(store.view(), noun, file);
+  const trash = await copyFile(store, { ...removerOf(deps, context), noun, file });
+  await store.update((tx) => {
+    trash(tx);
+    dropFile(tx, noun, findFile(tx, noun, file.id));
   });
+  return { id: file.id };
 }

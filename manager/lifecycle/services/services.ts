@@ -53,6 +53,10 @@ import { halted } from "./halted.ts";
 import { keepsMetadataAccess } from "./from-docker.ts";
 import { isOneOff } from "../../../proto/model/service/one-off.ts";
 import { removalWarnings } from "../../../proto/model/volume/schedule-end.ts";
+import { removerOf } from "./trash/copies.ts";
+import { checkRoomForCopies } from "./trash/room.ts";
+import { copyForServiceRemoval, trashWithLastService } from "./trash/stack.ts";
+import { limitedUser } from "../../../proto/model/users/permissions.ts";
 
 export interface ServiceDeps extends RollbackDeps {
   readonly store: Store;
@@ -109,6 +113,7 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
     checkUnlistedSidecars(tx, { spec });
     checkNotSwitched(tx, { spec });
     renewForService(tx, spec);
+    checkRoomForCopies(tx, { stack: spec.labels[STACK_LABEL], user: limitedUser(context) });
     const revision = { id: newId(deps.random), author: authorOf(tx, context, deps.leaderId), action: "create" };
     const inheritsMetadata = keepsMetadataAccess(tx, request.halted);
     const created = normalizeService(Service.create({ id, spec, specVersion: 1, inheritsMetadata }));
@@ -160,10 +165,17 @@ export async function removeService(
   context: CallContext,
 ): Promise<RemoveResponse> {
   const { id, spec } = findService(store.view(), ref);
-  await store.update((tx) => {
-    const service = findService(tx, id);
-    const losses = [...endedByRemoval(tx, service.spec), ...forgottenPaths(tx, (each) => each.id === id)];
+  const checked = (view: ReadTx): NormalizedService => {
+    const service = findService(view, id);
+    const losses = [...endedByRemoval(view, service.spec), ...forgottenPaths(view, (each) => each.id === id)];
     checkLossesConfirmed(losses, { command: "service rm", confirmed });
+    return service;
+  };
+  const removal = { ...removerOf({ random }, context), service: checked(store.view()), undoesCreate };
+  await copyForServiceRemoval(store, removal);
+  await store.update((tx) => {
+    const service = checked(tx);
+    trashWithLastService(tx, removal);
     const removed = { ...service, pendingDelete: true };
     // A stack's release takes its author from the revision.
     const recorded = (): NormalizedService =>

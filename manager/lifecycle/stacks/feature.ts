@@ -20,7 +20,8 @@ import { ReleasePass } from "./releases/pass.ts";
 import { getStackVersions } from "./releases/stored-files.ts";
 import { postponeExpiry } from "../services/ownership/stack-expiry.ts";
 import { getStackVariables, setStackVariables } from "./variables/calls.ts";
-import { limitedUser } from "../../../proto/model/users/permissions.ts";
+import { removerOf } from "../services/trash/copies.ts";
+import { TrashedStackPass } from "./trash/pass.ts";
 import { listStackVolumes } from "./volumes.ts";
 import type { AlertCheck } from "../../mechanisms/registration/alert-check.ts";
 import { deployFailed } from "../../../proto/model/monitoring/conditions.ts";
@@ -36,6 +37,7 @@ export function passes(deps: PassBasics & RollbackDeps & NodeReports): StagedPas
     // A deploy stores its registry credentials once, and the services need them before their tasks are created.
     deploys: [new DeployPass(newId, deps), new CredentialsPass(newId), new ReleasePass(newId), new SnapshotPass()],
     expiry: [new ExpiryPass(newId), new DeletionPass(newId)],
+    cleanup: [new TrashedStackPass()],
   };
 }
 
@@ -56,7 +58,7 @@ export function handlers(deps: StackDeps): FeatureHandlers {
     getStackImages: asHandler((request) => stackImages(store.view(), request)),
     getStackVariables: asHandler((request) => getStackVariables(store.view(), request)),
     setStackVariables: (request, context) =>
-      store.update((tx) => setStackVariables(tx, request, { ...deps, user: limitedUser(context) })).then(() => ({})),
+      store.update((tx) => setStackVariables(tx, request, { ...deps, ...removerOf(deps, context) })).then(() => ({})),
     postponeExpiry: ({ stack }) => store.update((tx) => postponeExpiry(tx, stack)).then(() => ({})),
     setStackProtection: (request) => store.update((tx) => setStackProtection(tx, request)).then(() => ({})),
     listStackVolumes: paged(deps.clock, (request) => listStackVolumes(store.view(), request)),

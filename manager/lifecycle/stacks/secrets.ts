@@ -16,6 +16,7 @@ import {
   revertToVersion,
 } from "../../mechanisms/secret-store/stored.ts";
 import type { Writer } from "./write-service.ts";
+import { removedStack } from "../services/trash/contents.ts";
 
 export function stepFileKind({ kind }: Pick<NormalizedStep, "kind">): FileKindName {
   return kind === StepKind.SECRET ? "secret" : "config";
@@ -26,14 +27,15 @@ export function stagedContent({ id }: NormalizedStep, data: Uint8Array): Normali
 }
 
 /** Returns the fields to record in the step. */
-export function writeFile({ tx, newId }: Writer, step: NormalizedStep): Partial<NormalizedStep> {
+export function writeFile({ deployment, tx, newId }: Writer, step: NormalizedStep): Partial<NormalizedStep> {
   const noun = stepFileKind(step);
   const [staged] = tx.fileVersions.byFile(step.id);
   if (staged === undefined || staged.data.length === 0)
     throw preconditionError("its content was not in the backup: deploy again");
   tx.fileVersions.remove(staged.id);
   const content = { spec: defined(step.file, "the spec of a step's file"), data: staged.data };
-  if (step.action === Action.CREATE) return { objectId: addFile(tx, noun, { id: newId(), ...content }).id };
+  const [removed] = removedStack(tx, deployment)?.[`${noun}s`].byName(step.name) ?? [];
+  if (step.action === Action.CREATE) return { objectId: addFile(tx, noun, { id: newId(), ...content }, removed).id };
   const before = findFile(tx, noun, step.objectId);
   if (hasSameContent(tx, before, content)) tx[`${noun}s`].update({ ...before, spec: content.spec });
   else addVersion(tx, noun, { id: before.id, ...content });

@@ -41,6 +41,7 @@ import { yieldTo } from "./take-routes.ts";
 import { withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
 import { withRetentionOf } from "../../../proto/model/volume/schedule-warnings.ts";
 import { addedChanges, changesIn, isSameChange } from "../../mechanisms/volumes/sent-files.ts";
+import { revived } from "./trash/service.ts";
 
 export interface Writer {
   readonly tx: WriteTx;
@@ -148,14 +149,11 @@ function existing(view: ReadTx, { objectId }: NormalizedStep): NormalizedService
   return service;
 }
 
-function created(
-  { tx, newId }: Writer,
-  { inheritsMetadata }: NormalizedStep,
-  spec: NormalizedServiceSpec,
-): NormalizedService {
+function created(writer: Writer, { inheritsMetadata }: NormalizedStep, spec: NormalizedServiceSpec): NormalizedService {
+  const { newId, tx } = writer;
   if (liveServiceNamed(tx, spec.name) !== undefined)
     throw new SwarmError("AlreadyExists", "another service of this name was created during the deploy");
-  return normalizeService(Service.create({ id: newId(), spec, specVersion: 1, inheritsMetadata }));
+  return revived(writer, normalizeService(Service.create({ id: newId(), spec, specVersion: 1, inheritsMetadata })));
 }
 
 /** A deploy applies to all tasks, so it resumes an earlier update that is paused or held by a canary. */

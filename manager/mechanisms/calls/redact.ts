@@ -40,7 +40,7 @@ export function redactFor<K extends Kind>(
 
 /** Whether the object is omitted from events, history and watches. */
 export function isHidden({ kind, object }: Pick<StoreEvent, "kind" | "object">): boolean {
-  if (kind === "userCa" || kind === "signIn" || kind === "issuer") return true;
+  if (kind === "userCa" || kind === "signIn" || kind === "issuer" || kind === "trashedObject") return true;
   if (kind === "stackVersion" || kind === "stackProject" || kind === "stackEnvironment") return true;
   return kind === "registryCredential" && !isClusterCredential(object as Objects["registryCredential"]);
 }

@@ -35,16 +35,17 @@ export function hasSameContent(view: ReadTx, file: NormalizedFile, { spec, data 
   return version?.templateDriver === spec.templateDriver && Buffer.compare(version.data, data) === 0;
 }
 
-/** Creates it at version 1. Throws AlreadyExists. */
+/** Creates it at version 1, unless it continues the numbers of a removed one. Throws AlreadyExists. */
 export function addFile(
   tx: WriteTx,
   noun: FileKindName,
   { id, ...content }: FileContent & { readonly id: string },
+  { current, newest }: Pick<StoredFile, "current" | "newest"> = { current: 1, newest: 1 },
 ): NormalizedFile {
   const { spec } = content;
   if (tx[`${noun}s`].byName(spec.name).length > 0)
     throw new SwarmError("AlreadyExists", `${noun} ${spec.name} already exists`);
-  const file = normalizeFile(StoredFile.create({ id, spec, current: 1, newest: 1 }));
+  const file = normalizeFile(StoredFile.create({ id, spec, current, newest }));
   tx[`${noun}s`].create(file);
   writeCurrent(tx, file, content.data);
   return file;
@@ -81,13 +82,17 @@ export function revertToVersion(
 }
 
 /** The leader's pass removes its versions later. Throws InvalidArgument while it is in use, as Docker does. */
-export function dropFile(tx: WriteTx, noun: FileKindName, { id, spec }: NormalizedFile): void {
-  const users = usersOf(tx, id);
+export function dropFile(tx: WriteTx, noun: FileKindName, file: NormalizedFile): void {
+  checkUnused(tx, noun, file);
+  tx[`${noun}s`].remove(file.id);
+}
+
+export function checkUnused(view: ReadTx, noun: FileKindName, { id, spec }: NormalizedFile): void {
+  const users = usersOf(view, id);
   if (users.length > 0)
     throw invalid(
       `${noun} '${spec.name}' is in use by the following ${plural(users.length, "service")}: ${users.join(", ")}`,
     );
-  tx[`${noun}s`].remove(id);
 }
 
 function writeCurrent(tx: WriteTx, { id: fileId, current, spec }: NormalizedFile, data: Uint8Array): void {

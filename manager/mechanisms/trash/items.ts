@@ -12,7 +12,7 @@ import { currentAmong } from "../../../proto/model/volume/current.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { isVolumeReplica } from "../../../proto/model/volume/replica-health.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
-import type { NormalizedTrashItem, TrashKind } from "../../../proto/model/trash.ts";
+import { type NormalizedTrashItem, TRASH_KINDS, type TrashKind } from "../../../proto/model/trash.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 
 /** The limit for a stack is lower, so that one deployer cannot keep the others from removing anything. */
@@ -27,7 +27,8 @@ export function isVolumeItem(item: NormalizedTrashItem): item is VolumeItem {
 }
 
 export function kindOf({ content }: NormalizedTrashItem): TrashKind {
-  if (content?.$case !== "volume") return content?.$case === "backups" ? "backups" : "stack";
+  if (content?.$case === "deployed") return TRASH_KINDS.find((kind) => kind === content.value.part) ?? "stack";
+  if (content?.$case !== "volume") return "backups";
   return content.value.cause === Cause.REPLACED ? "replaced" : "volume";
 }
 

@@ -1,6 +1,7 @@
 // Lists the images that the cluster needs: those in each service's current, previous and last working spec, even
-// without tasks, those of every retained release, and those that a running stack deployment will use or may roll back
-// to. Nodes remove project files by themselves, so those of every revision count too.
+// without tasks, those of every retained release and of every stack in the trash, and those that a running stack
+// deployment will use or may roll back to.
+// Nodes remove project files by themselves, so those of every revision count too.
 
 import { seedOf } from "../../../proto/model/volume/jobs.ts";
 import type { HeldImage, NeededImage } from "../../../proto/gen/blobs.ts";
@@ -13,6 +14,7 @@ import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { maintenanceOf } from "../../../proto/model/maintenance/state.ts";
 import { activeDeploymentSteps } from "./lookups.ts";
 import { revisionsIn } from "./revisions.ts";
+import { trashedSpecs } from "./trashed-objects.ts";
 import type { ReadTx } from "./tx.ts";
 import { isBoundFile } from "../../../proto/model/volume/bound-file.ts";
 import { RETAINED_SEED_BYTES_MAX } from "../../../proto/model/volume/directory.ts";
@@ -35,6 +37,8 @@ export function* imageNeeds(
   }
   const releases = services === undefined ? view.stackVersions.all() : [];
   for (const { spec } of new Set(releases.flatMap((release) => [...revisionsIn(view, release).values()])))
+    yield* needsOf(view, { current: undefined, earlier: spec });
+  for (const spec of services === undefined ? trashedSpecs(view.trashedObjects.all()) : [])
     yield* needsOf(view, { current: undefined, earlier: spec });
   for (const job of view.volumeJobs.all()) {
     const seed = seedOf(job);

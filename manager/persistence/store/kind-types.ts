@@ -42,6 +42,7 @@ import type { NormalizedTrashItem } from "../../../proto/model/trash.ts";
 import type { SlotName } from "./slot-name.ts";
 import type { NormalizedExpiry } from "../../../proto/model/service/expiry.ts";
 import type { StackProtection } from "../../../proto/gen/stack-protection.ts";
+import type { TrashedObject } from "../../../proto/gen/trashed-stacks.ts";
 
 export interface Types {
   readonly cluster: { readonly object: NormalizedCluster; readonly lookups: unknown };
@@ -150,6 +151,10 @@ export interface Types {
     readonly lookups: { readonly byStack: string };
   };
   readonly expiration: { readonly object: NormalizedExpiry; readonly lookups: { readonly byStack: string } };
+  readonly trashedObject: {
+    readonly object: TrashedObject & { readonly meta: Meta };
+    readonly lookups: { readonly byStack: string; readonly bySet: string; readonly byPayload: string };
+  };
   readonly trashItem: {
     readonly object: NormalizedTrashItem;
     readonly lookups: {

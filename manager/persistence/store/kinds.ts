@@ -45,6 +45,7 @@ import { StackEnvironment } from "../../../proto/gen/stack-variables.ts";
 import { StackVersion } from "../../../proto/gen/stack-versions.ts";
 import { Deployment, DeploymentStep, StackExpiry } from "../../../proto/gen/stacks.ts";
 import { TrashItem } from "../../../proto/gen/trash.ts";
+import { TrashedObject } from "../../../proto/gen/trashed-stacks.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
 import { Alert, ImageCheck, Webhook, WebhookMessage } from "../../../proto/gen/alerts.ts";
 import { ClusterCheck } from "../../../proto/gen/readiness.ts";
@@ -288,6 +289,16 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     normalize: withMeta,
     lookups: { byStack: by(({ stack }) => stack) },
     secrets: {},
+  },
+  trashedObject: {
+    message: TrashedObject,
+    normalize: withMeta,
+    lookups: {
+      byStack: by(({ stack }) => stack),
+      bySet: by(({ setId }) => setId),
+      byPayload: by(({ payloadId }) => payloadId),
+    },
+    secrets: { data: "never shown" },
   },
   trashItem: {
     message: TrashItem,

@@ -37,7 +37,9 @@ function* pieces(
   if (stamp.length > 0) yield stamp;
   for (const { kind, objects } of lists) {
     // One file version can be as large as a full chunk of other objects.
-    const count = ["fileVersion", "stackVersion", "stackEnvironment"].includes(kind) ? 1 : PIECE_OBJECTS;
+    const count = ["fileVersion", "stackVersion", "stackEnvironment", "trashedObject"].includes(kind)
+      ? 1
+      : PIECE_OBJECTS;
     for (let from = 0; from < objects.length; from += count) {
       const changes = objects.slice(from, from + count).map((value) => ({
         action: StoreChange_Action.CREATE,

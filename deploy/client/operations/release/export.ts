@@ -15,16 +15,18 @@ interface ExportRequest {
   readonly keep?: readonly string[] | undefined;
   /** Set for a rollback with data. */
   readonly data?: DataRollbackPlan | undefined;
+  /** Exports this removed stack instead. */
+  readonly trashItemId?: string;
 }
 
 /** The deploy fails if another command changes the stack first. */
 export async function exportRelease(
   client: OperationClient,
-  { data, name, keep = [], rollbackTo, withSecrets = false }: ExportRequest,
+  { data, name, keep = [], rollbackTo, trashItemId, withSecrets = false }: ExportRequest,
   onProgress: OnProgress,
 ): Promise<PreparedStack> {
   const control = await client.control();
-  const request = { stack: name, keep, rollbackTo, withSecrets };
+  const request = { stack: name, keep, rollbackTo, trashItemId, withSecrets };
   const { redeploy, source, warnings, ...objects } = await retry(
     client,
     () => collectPages(control.exportRelease(request, { signal: client.signal })),

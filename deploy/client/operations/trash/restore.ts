@@ -4,11 +4,11 @@ import { invalid } from "../../../../proto/base/errors.ts";
 import type { TrashRow } from "../../../../proto/gen/trash-control.ts";
 import { LONG_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
 import { type OnProgress, type OperationClient, reportLabeled } from "../../operation.ts";
-import { type StackEvent, waitForStack } from "../stack/wait.ts";
 import { untilRestarted } from "../volume/restarted.ts";
-import { type RestoreProgress, type RestoreSettings, untilRestored } from "../volume/restore.ts";
+import { type RestoreSettings, untilRestored } from "../volume/restore.ts";
+import { type StackRestoreProgress, type StackRestoreSettings, restoreStack } from "./restore-stack.ts";
 
-export interface TrashRestoreRequest extends Omit<RestoreSettings, "from"> {
+export interface TrashRestoreRequest extends Omit<RestoreSettings, "from">, Omit<StackRestoreSettings, "detach"> {
   /** A name or an ID. */
   readonly ref: string;
   /** Restores under this name. */
@@ -18,9 +18,8 @@ export interface TrashRestoreRequest extends Omit<RestoreSettings, "from"> {
 }
 
 export type TrashRestoreProgress =
-  | RestoreProgress
-  | { readonly kind: "selected"; readonly rows: readonly TrashRow[] }
-  | { readonly kind: "deploy"; readonly event: Parameters<OnProgress<StackEvent>>[0] };
+  | StackRestoreProgress
+  | { readonly kind: "selected"; readonly rows: readonly TrashRow[] };
 
 /** Returns what was restored. */
 export async function restoreFromTrash(
@@ -34,14 +33,14 @@ export async function restoreFromTrash(
   const control = await client.control();
   const call = { signal: client.signal, timeoutMs: LONG_TIMEOUT_MS };
   const response = await control.restoreTrash({ ref, target, overwrite, stop, onlyVolume }, call);
-  const { deploymentId, restores, rows, warnings } = response;
+  const { restores, rows, warnings } = response;
   onProgress({ kind: "selected", rows });
   reportLabeled(onProgress, warnings);
+  for (const row of rows.filter(({ kind }) => kind === "stack"))
+    await restoreStack(client, { ...request, row }, onProgress);
   if (request.detach === true) return rows;
   const ended = [];
   for (const restore of restores) ended.push(await untilRestored(client, { restore }, onProgress));
   if (stop) for (const restore of ended) await untilRestarted(client, restore, onProgress);
-  const name = target || (rows[0]?.name ?? "");
-  if (deploymentId !== "") await waitForStack(client, { name }, (event) => onProgress({ kind: "deploy", event }));
   return rows;
 }

@@ -17,6 +17,7 @@ import { VolumeNames, currentAndPreviousMounts, plannedServices } from "../../..
 import { originOf } from "../../../mechanisms/volumes/origin.ts";
 import { type Turn, write } from "../rollout/turn.ts";
 import { SWITCHING, copyChangeOf } from "../../../mechanisms/volumes/operations/sources.ts";
+import { TRASH } from "../../../../proto/model/features.ts";
 
 /**
  * Limits the jobs that pile up for a node that stays down. It keeps the images of any stack that expires after that.
@@ -65,9 +66,10 @@ function endBackupSeries(tx: WriteTx, copy: NormalizedVolumeCopy): void {
       tx.backupStates.update({ ...state, origin: "", earlier: undefined });
 }
 
-export function removeImages(turn: Turn, { id, images: built }: NormalizedExpiry): void {
+export function removeImages(turn: Turn, { id, images: built, sinceMs }: NormalizedExpiry): void {
   const { tx } = turn;
-  if (built.length === 0) return;
+  // A stack that got its expiry by force is in the trash, and needs its images for a restore.
+  if (built.length === 0 || (sinceMs === 0 && tx.allows(TRASH))) return;
   const shared = new Set(imageNeeds(tx).map(({ container }) => tagOfImage(container.image.replace(/@.*/, ""))));
   const images = built.map(({ digest, tag }) => ({ digest, tag: shared.has(tag) ? "" : tag }));
   const work = { $case: "removeImages", value: { images } } as const;

@@ -16,6 +16,7 @@ import { isFinished } from "../../../mechanisms/volumes/jobs.ts";
 import { finish, hasStopped } from "../rollout/remove.ts";
 import { type Turn, beginTurn, updateDeployment, write } from "../rollout/turn.ts";
 import { awaitsVolumeWork, markVolumes, removeImages } from "./contents.ts";
+import { copyExpired } from "../trash/expired.ts";
 
 export type ExpiryRun = Pick<Turn, "limit" | "newId" | "now" | "stalls" | "tx">;
 
@@ -29,7 +30,11 @@ export function advanceExpired(run: ExpiryRun, expiry: NormalizedExpiry): void {
   const deployment = newestDeployment(tx, stack);
   if (deployment === undefined || hasEnded(deployment)) {
     const removal = nextDeployment(tx, { id: run.newId(), requestId: id, stack, author, isRemoval: true });
-    write(run, () => tx.deployments.create(withDeploymentState(removal, DeploymentState.STORING, now)));
+    const trash = copyExpired(run, expiry);
+    write(run, () => {
+      trash();
+      tx.deployments.create(withDeploymentState(removal, DeploymentState.STORING, now));
+    });
     return;
   }
   const turn = beginTurn(tx, deployment, run);

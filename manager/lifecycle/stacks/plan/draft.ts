@@ -90,6 +90,10 @@ export class Draft {
     this.real = options.real;
     this.view = { ...this.#tables.reads, version: 0 };
     for (const kind of COPIED) for (const object of this.real[`${kind}s`].all()) this.#put(kind, object);
+    const item = this.real.trashItems.get(options.deployment.trashItemId ?? "");
+    if (item === undefined) return;
+    this.#put("trashItem", item);
+    for (const object of this.real.trashedObjects.byStack(item.stack)) this.#put("trashedObject", object);
   }
 
   /** Adds a step and returns its position. */

@@ -25,6 +25,7 @@ import { addServiceWarnings, planServices } from "./services.ts";
 import { checkNetworking } from "./networking.ts";
 import { missingExternals } from "./service-change.ts";
 import { type NormalizedFile, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
+import { removedStack } from "../../services/trash/contents.ts";
 
 /** Throws for the first invalid object, naming it, unless the draft lists obstacles. */
 export async function planStack(draft: Draft, stack: StackSpec, options: { readonly prune: boolean }): Promise<void> {
@@ -137,7 +138,9 @@ function planFile(draft: Draft, kind: StepKind, { data: sent, keepsContent, vers
   const file = labelled(requested, draft.stack);
   const { name } = file;
   const [found] = draft.view[`${noun}s`].byName(name);
-  const data = keepsContent === true ? contentToKeep(draft, found, version) : sent;
+  const removed = removedStack(draft.real, draft.redeploy);
+  const source = found === undefined && removed ? { stack: draft.stack, view: removed } : draft;
+  const data = keepsContent === true ? contentToKeep(source, source.view[`${noun}s`].byName(name)[0], version) : sent;
   validateFile(noun, { spec: file, data });
   if (found === undefined) {
     draft.add({ kind, action: Action.CREATE, name, file }, { data });
@@ -156,7 +159,7 @@ function planFile(draft: Draft, kind: StepKind, { data: sent, keepsContent, vers
 }
 
 function contentToKeep(
-  { stack, view }: Draft,
+  { stack, view }: Pick<Draft, "stack" | "view">,
   file: NormalizedFile | undefined,
   version: number | undefined,
 ): Uint8Array {

@@ -15,6 +15,7 @@ import type { Draft } from "./draft.ts";
 import { runsOnce } from "../order.ts";
 import type { ServiceChange } from "./service-change.ts";
 import { mayBeMigrating } from "../../../../proto/model/task/slow-start.ts";
+import { hasRunBefore } from "../trash/service.ts";
 
 /** A process that exits with 0 after this long is taken for a server that was stopped, not for a setup script. */
 const SERVER_MIN_MS = 60_000;
@@ -48,7 +49,8 @@ export function withReruns(draft: Draft, changes: readonly ServiceChange[]): rea
  * Whether the job gets its spec without running. An old migration must not run against the new schema, neither in a
  * rollback nor in a later change that deploys no files.
  */
-export function halts({ redeploy }: Draft, { before, spec }: Pick<ServiceChange, "before" | "spec">): boolean {
+export function halts({ real, redeploy }: Draft, { before, spec }: Pick<ServiceChange, "before" | "spec">): boolean {
+  if (redeploy?.trashItemId !== undefined) return isJob(spec) && hasRunBefore(real, redeploy, spec);
   if (redeploy === undefined || redeploy.isPromotion === true) return false;
   return isJob(spec) && (redeploy.isRollback || before?.jobStatus?.halted === true);
 }

@@ -8,7 +8,7 @@ import type { Draft } from "./draft.ts";
 
 /** One line for each service. A rollback needs no question, because it names its release. */
 export function returningReleases(view: ReadTx, { redeploy, steps, view: planned }: Draft): readonly string[] {
-  if (redeploy?.isRollback === true) return [];
+  if (redeploy?.isRollback === true || redeploy?.trashItemId !== undefined) return [];
   return steps.flatMap(({ step: { action, kind, name } }) => {
     const spec =
       kind === StepKind.SERVICE && action !== Action.KEEP ? liveServiceNamed(planned, name)?.spec : undefined;

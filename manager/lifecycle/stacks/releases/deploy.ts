@@ -15,6 +15,8 @@ import { belongsTo } from "../../services/ownership/stack-members.ts";
 import { revisionIdOf } from "../write-service.ts";
 import { liveRevisions, nextPlace, releasesOf, servicesOf, stateOf } from "./history.ts";
 import { checkReplaces, filesToStore } from "./stored-files.ts";
+import { removedStack } from "../../services/trash/contents.ts";
+import { placeAfter } from "../trash/history.ts";
 
 const ACTION_LENGTH_MAX = 200;
 /** The length of a SHA-256 commit ID. */
@@ -47,8 +49,9 @@ export function addRelease(tx: WriteTx, draft: Draft, deploy: Deploy): void {
   const { author, id, stack } = deployment;
   const { redeploy, source } = options;
   const releases = releasesOf(tx, stack);
-  const base = releases.find(({ number }) => number === redeploy?.release);
-  const fingerprints = base === undefined ? deploy.fingerprints : withDriftOf(tx, base, deploy.fingerprints);
+  const removed = removedStack(tx, deployment);
+  const base = (removed ? releasesOf(removed, stack) : releases).find(({ number }) => number === redeploy?.release);
+  const fingerprints = base === undefined ? deploy.fingerprints : withDriftOf(removed ?? tx, base, deploy.fingerprints);
   const files = filesToStore(tx, { ...deploy, author, fingerprints, source, stack });
   if (source !== undefined && files.omission !== Omission.NONE)
     draft.warnings.push(
@@ -78,6 +81,7 @@ export function addRelease(tx: WriteTx, draft: Draft, deploy: Deploy): void {
     restores: restored && originOf(restored),
     undoes,
     keepsServices: keepsServices || undefined,
+    ...(removed && placeAfter(tx, { removed, stack })),
   });
   tx.stackVersions.create(
     withMeta({ ...release, ...files, services: plannedServices(tx, draft, deploy.stack, running?.services) }),

@@ -21,6 +21,7 @@ import { belongsTo } from "../../services/ownership/stack-members.ts";
 import { liveRevisions, releasesOf, stateOf } from "./history.ts";
 import { restoredSpecs } from "./restore.ts";
 import { noSuchRelease } from "./stored-files.ts";
+import { exportRemoved } from "../trash/export.ts";
 
 export function* exportRelease(
   deps: RollbackDeps & { readonly clock: Clock; readonly operations: Operations },
@@ -29,6 +30,10 @@ export function* exportRelease(
 ): Generator<ExportReleaseResponse> {
   const { rollbackTo, stack, withSecrets } = request;
   checkStart(deps.operations, view, { kind: "deploy", subject: subject("stack", stack) });
+  if (request.trashItemId !== undefined) {
+    yield* pagesOf(exportRemoved(deps, view, { stack, trashItemId: request.trashItemId }));
+    return;
+  }
   const release = selected(releasesOf(view, stack), request);
   const live = liveRevisions(view, stack);
   const isRollback = rollbackTo !== undefined;
@@ -52,8 +57,13 @@ export function* exportRelease(
     const named = mapReferences(withNetworkNames(view, spec), (each) => ({ ...each, id: "", version: 0 }));
     return { spec: named, preDeploy, dependsOn: dependsOn.filter(({ service }) => names.has(service)) };
   });
+  yield* pagesOf({ redeploy, source: release.source, warnings, networks, secrets, configs, services });
+}
+
+function* pagesOf(response: Partial<ExportReleaseResponse>): Generator<ExportReleaseResponse> {
+  const { configs = [], networks = [], secrets = [], services = [], ...first } = response;
   const empty = ExportReleaseResponse.create();
-  yield { ...empty, redeploy, source: release.source, warnings };
+  yield { ...empty, ...first };
   for (const page of batchesOf(networks, NetworkSpec)) yield { ...empty, networks: page };
   for (const page of batchesOf(secrets, StackFile)) yield { ...empty, secrets: page };
   for (const page of batchesOf(configs, StackFile)) yield { ...empty, configs: page };

@@ -95,7 +95,7 @@ export function* listReleases(
         author: each.author,
         note: each.note,
         outcome: each.outcome,
-        createdAtMs: each.meta.createdAtMs,
+        createdAtMs: each.releasedAtMs ?? each.meta.createdAtMs,
         isRunning: each === running,
         revertedBy: reverterOf(releases, each)?.number ?? 0,
         isRollbackTarget: each === target,

@@ -79,7 +79,12 @@ export function getStackVersions(view: ReadTx, { number, stack }: StackVersionsR
   if (requested === undefined && number !== 0) throw noSuchRelease(stack, number);
   const isDeploying = versions[0]?.outcome === Outcome.DEPLOYING && versions[0].deploymentId !== "";
   return {
-    versions: versions.map((version) => ({ ...version, ...omitted(version.omission), services: [] })),
+    versions: versions.map((version) => ({
+      ...version,
+      ...omitted(version.omission),
+      services: [],
+      meta: { ...version.meta, createdAtMs: version.releasedAtMs ?? version.meta.createdAtMs },
+    })),
     current: current?.number ?? 0,
     settings: settingsOf(view, stack),
     source: requested?.source ?? NO_BYTES,

@@ -69,6 +69,10 @@ import { type FillDeps, planFill } from "../fill/plan.ts";
 import { renewalLosses } from "../plan/renewals.ts";
 import { protectByDeploy } from "../protection.ts";
 import { beginRewind, rewindOf } from "../data/begin-rewind.ts";
+import { removerOf } from "../../services/trash/copies.ts";
+import { copyForStackRemoval } from "../../services/trash/stack.ts";
+import { acceptRestore, checkRestore, checkTrash } from "../trash/deploy.ts";
+import { trashVariables } from "../trash/variables.ts";
 
 export interface StackDeps extends ServiceDeps, NodeQueryDeps, FillDeps {
   readonly operations: Operations;
@@ -100,7 +104,8 @@ export async function* deployStack(
   const logins = checkedCredentials(options.logins?.logins ?? [], deps.random, context);
   const info = deploymentMetadata(deps, options, context);
   const claim = { ...info, project: options.project, isRemoval: false };
-  const deployment = nextDeployment(real, { ...info, noRollback });
+  const remover = removerOf(deps, context);
+  const deployment = nextDeployment(real, { ...info, noRollback, trashItemId: options.redeploy?.trashItemId });
   const listsObstacles = dryRun && options.listObstacles === true;
   const draft = new Draft({
     real,
@@ -119,6 +124,7 @@ export async function* deployStack(
   const expiry = plannedExpiry(real, deploy, deps.clock.now());
   const stack = expiry === undefined ? sent : withPreviewNames(real, sent);
   const checkOthers = (view: ReadTx): void => {
+    checkTrash(view, { ...remover, draft, isPreview: (expiry?.sinceMs ?? 0) > 0 });
     if (options.isTakeover !== true || expiry !== undefined)
       checkDeployOwnership(view, draft, { isPreview: expiry !== undefined });
     if (options.isTakeover !== true)
@@ -138,6 +144,7 @@ export async function* deployStack(
     ...forgottenPaths(view, ({ id }) => draft.steps.some(({ step }) => isRemoval(step) && step.objectId === id)),
   ];
   const plan = async (): Promise<void> => {
+    checkRestore(real, stack, options);
     await planStack(draft, stack, options);
     // A dry run skips this check, so that it shows the differences even for a stack that is down. With `requireIdle`,
     // the client is about to do something irreversible before the deploy, and must learn now that the deploy would
@@ -176,8 +183,11 @@ export async function* deployStack(
       proposeSettings(tx, { ...info, settings: options.settings, specs });
       checkDeployVariables(tx, options);
       const { variables } = options.variables ?? {};
-      if (variables !== undefined)
-        putVariables(tx, { ...info, variables, revision: info.id, deploymentId: info.id, user: limitedUser(context) });
+      if (variables !== undefined) {
+        trashVariables(tx, { ...remover, stack: stack.name, variables, isInDeploy: true });
+        putVariables(tx, { ...info, ...remover, variables, revision: info.id, deploymentId: info.id });
+      }
+      acceptRestore(tx, { ...remover, deployment, specs });
       checkOthers(tx);
       const { data } = options.redeploy ?? {};
       if (data !== undefined) beginRewind(tx, data, { ...info, newId: () => newId(deps.random) });
@@ -230,32 +240,38 @@ export async function removeStack(deps: StackDeps, request: StackRequest, contex
   const { store } = deps;
   const info = deploymentMetadata(deps, request, context);
   const { author, id, stack } = info;
-  if (deploymentOf(store.view(), info) === undefined)
-    await submitDeployment(store, (tx) => {
-      claimStack(tx, { ...info, project: request.project, isRemoval: true });
-      preserveSettings(tx, info);
-      if (request.expire === true) expireNow(tx, info);
-      const command = request.expire === true ? "stack expire" : "stack rm";
-      const keepsData = !hasExpired(expiryOf(tx, stack));
-      const losses = [
-        ...endedByStackRemoval(tx, stack),
-        ...forgottenPaths(tx, ({ spec }) => keepsData && belongsTo(spec, stack)),
-      ];
-      checkLossesConfirmed(losses, { command, confirmed: request.confirmedLosses });
-      const members = membersOf(tx, stack);
-      const other = deploymentOf(tx, { stack, requestId: "" });
-      if (other !== undefined && !hasEnded(other))
-        tx.deployments.update(withFailure(other, coded(because("stack-removed"), `${author} is removing the stack`)));
-      else if (members.length === 0 && keepsData) throw notFound(`nothing found in stack: ${stack}`);
-      const sharersOf = sharersOutside(tx, stack, writableMountsOf);
-      const steps = members.map((member, at) => {
-        const spec = keepsData ? tx.services.get(member.objectId)?.spec : undefined;
-        const specBefore = spec === undefined || isOneOff(spec) ? undefined : dataRecordOf(spec);
-        const sharedWith = sharersOf(spec);
-        return { step: newStep(id, at, { ...member, action: Action.REMOVE, specBefore, sharedWith }) };
-      });
-      return { deployment: nextDeployment(tx, { ...info, isRemoval: true }), steps };
-    });
+  if (deploymentOf(store.view(), info) === undefined) {
+    const trash = await copyForStackRemoval(store, { ...removerOf(deps, context), stack });
+    await submitDeployment(
+      store,
+      (tx) => {
+        claimStack(tx, { ...info, project: request.project, isRemoval: true });
+        preserveSettings(tx, info);
+        if (request.expire === true) expireNow(tx, info);
+        const command = request.expire === true ? "stack expire" : "stack rm";
+        const keepsData = !hasExpired(expiryOf(tx, stack));
+        const losses = [
+          ...endedByStackRemoval(tx, stack),
+          ...forgottenPaths(tx, ({ spec }) => keepsData && belongsTo(spec, stack)),
+        ];
+        checkLossesConfirmed(losses, { command, confirmed: request.confirmedLosses });
+        const members = membersOf(tx, stack);
+        const other = deploymentOf(tx, { stack, requestId: "" });
+        if (other !== undefined && !hasEnded(other))
+          tx.deployments.update(withFailure(other, coded(because("stack-removed"), `${author} is removing the stack`)));
+        else if (members.length === 0 && keepsData) throw notFound(`nothing found in stack: ${stack}`);
+        const sharersOf = sharersOutside(tx, stack, writableMountsOf);
+        const steps = members.map((member, at) => {
+          const spec = keepsData ? tx.services.get(member.objectId)?.spec : undefined;
+          const specBefore = spec === undefined || isOneOff(spec) ? undefined : dataRecordOf(spec);
+          const sharedWith = sharersOf(spec);
+          return { step: newStep(id, at, { ...member, action: Action.REMOVE, specBefore, sharedWith }) };
+        });
+        return { deployment: nextDeployment(tx, { ...info, isRemoval: true }), steps };
+      },
+      trash,
+    );
+  }
   return findDeployment(store.view(), info);
 }
 

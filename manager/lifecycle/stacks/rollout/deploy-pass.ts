@@ -26,6 +26,7 @@ import { abortRewind, advanceRewind, finishRewind } from "./rewind.ts";
 import { replaceOutdated } from "./rewind-tasks.ts";
 import { RewindPhase } from "../../../../proto/model/service/release-data.ts";
 import { latestRewind } from "../../../mechanisms/volumes/release-holds.ts";
+import { completeRestore } from "../trash/history.ts";
 
 /** Poll interval without task or service events, to notice timeouts and down nodes. */
 const POLL_MS = 250;
@@ -115,6 +116,7 @@ function advance(turn: Turn, reach: ReachCheck): UnixMs | null {
   if (deployment.state === DeploymentState.DEPLOYING) deploy(turn, reach);
   else if (deployment.state === DeploymentState.REMOVING) {
     settleFiles(turn, { undo: false });
+    completeRestore(turn);
     advanceRemoval(turn);
   } else if (rewind?.phase === RewindPhase.RESTORING) abortRewind(turn, rewind);
   else if (rewind?.phase === RewindPhase.RESTORED) finishRewind(turn);

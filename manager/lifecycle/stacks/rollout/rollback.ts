@@ -103,7 +103,9 @@ function undoCreation(turn: Turn, step: NormalizedStep): void {
   const isReady = currentStep(turn, step).state === StepState.DONE;
   write(turn, () => {
     removeService(turn, step, StepState.UNDONE);
-    if (service !== undefined && !isReady) discardFirstData(tx, service, deployment.meta.createdAtMs);
+    // The volumes of a restored stack are new to their nodes, but their data is not.
+    const isFirst = deployment.trashItemId === undefined;
+    if (service !== undefined && !isReady && isFirst) discardFirstData(tx, service, deployment.meta.createdAtMs);
   });
 }
 

@@ -8,7 +8,6 @@ import {
   VariableSet,
 } from "../../../../proto/gen/stack-variables.ts";
 import { checkVariables } from "../../../../proto/model/service/stack-variables.ts";
-import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
 import { checkText } from "../../../mechanisms/validation/fields.ts";
 import { checkName } from "../../../mechanisms/validation/names.ts";
 import { type Operations, checkStart } from "../../../operations/blockers.ts";
@@ -17,6 +16,8 @@ import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { hasServices } from "../../services/ownership/stack-expiry.ts";
 import { checkProject } from "../project/claim.ts";
 import { checkRevision, putVariables, removeVariables, variablesOf } from "./record.ts";
+import type { Remover } from "../../services/trash/copies.ts";
+import { trashVariables } from "../trash/variables.ts";
 
 const REQUEST_ID_LENGTH_MAX = 64;
 
@@ -35,12 +36,12 @@ export function getStackVariables(view: ReadTx, { from, stack }: GetStackVariabl
   return { variables: VariableSet.decode(source.values), revision: "", isDeployed };
 }
 
-/** `user` is set for a deployer. */
 export function setStackVariables(
   tx: WriteTx,
   { change, mayBeDeployed, project, removes, requestId, stack }: SetStackVariablesRequest,
-  { operations, user }: { readonly operations: Operations; readonly user: NormalizedUser | undefined },
+  deps: Remover & { readonly operations: Operations },
 ): void {
+  const { operations, user } = deps;
   checkName({ path: "stack name", value: stack });
   checkText({ path: "request_id", value: requestId }, REQUEST_ID_LENGTH_MAX);
   if (requestId === "" || change === undefined || removes === (change.variables !== undefined))
@@ -54,6 +55,7 @@ export function setStackVariables(
   checkRevision(tx, { stack, revision });
   if (!mayBeDeployed && hasServices(tx, stack))
     throw preconditionError(`stack ${stack} has just been deployed, so this command changed nothing: run it again`);
+  trashVariables(tx, { ...deps, stack, variables });
   if (variables === undefined) removeVariables(tx, stack);
   else putVariables(tx, { stack, revision: requestId, variables, user });
 }

@@ -12,6 +12,7 @@ import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
 import { deployedServices } from "../../../persistence/store/lookups.ts";
 import { revisionsIn } from "../../../persistence/store/revisions.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
+import { trashedSpecs } from "../../../persistence/store/trashed-objects.ts";
 
 export function ownServices(view: ReadTx, user: NormalizedUser): readonly NormalizedService[] {
   return view.services.all().filter(({ spec }) => ownsStack(user, spec.labels[STACK_LABEL]));
@@ -22,7 +23,7 @@ export function nameOf(image: string): string {
   return tagOfImage(image.split("@", 1).join("")) ?? image;
 }
 
-/** Whether one of the user's services runs this image, or one of their services or stacks can roll back to it. */
+/** Whether one of the user's services runs this image, or can get it back by a rollback or from the trash. */
 export function isDeployed(view: ReadTx, user: NormalizedUser, wanted: ServiceImage): boolean {
   const services = ownServices(view, user);
   const releases = view.stackVersions.all().filter(({ stack }) => ownsStack(user, stack));
@@ -30,9 +31,9 @@ export function isDeployed(view: ReadTx, user: NormalizedUser, wanted: ServiceIm
     ...services.flatMap(({ id }) => view.revisions.byService(id)),
     ...releases.flatMap((release) => [...revisionsIn(view, release).values()]),
   ];
-  return [...services.flatMap((service) => specsOf(service)), ...revisions.map(({ spec }) => spec)].some(({ task }) =>
-    imagesOf(task.container).some((each) => isSame([each, wanted])),
-  );
+  const trashed = trashedSpecs(view.trashedObjects.all().filter(({ stack }) => ownsStack(user, stack)));
+  const specs = [...services.flatMap((service) => specsOf(service)), ...revisions.map(({ spec }) => spec), ...trashed];
+  return specs.some(({ task }) => imagesOf(task.container).some((each) => isSame([each, wanted])));
 }
 
 /** Whether a stack that the grant images-from names runs this digest now. The files that it mounts do not count. */

@@ -40,6 +40,7 @@ const RULES: { readonly [K in Kind]: ((object: Objects[K], scope: Scope) => bool
   stackProject: ({ stack }, scope) => scope.hasStack(stack),
   stackProtection: ({ stack }, scope) => scope.hasStack(stack),
   stackVersion: ({ stack }, scope) => scope.hasStack(stack),
+  trashedObject: ({ stack }, scope) => scope.hasStack(stack),
   trashItem: ({ stack }, scope) => scope.hasStack(stack),
   expiration: ({ stack }, scope) => scope.hasStack(stack),
   volume: (copy, scope) => scope.hasCopy(copy) || scope.mayMount(copy.name),

@@ -292,7 +292,7 @@ for (const caller of [OPERATOR, WORKER]) {
     const watched = texts.find(({ name }) => name === "watch")?.text ?? "";
     assert.deepEqual(
       KIND_NAMES.filter((kind) => !watched.includes(`"id":"${kind}"`)),
-      ["stackVersion", "stackEnvironment", "stackProject", "userCa", "signIn", "issuer"],
+      ["stackVersion", "stackEnvironment", "stackProject", "trashedObject", "userCa", "signIn", "issuer"],
       "the kinds that are not watched",
     );
     for (const { name, text } of texts)
