@@ -87,7 +87,7 @@ function ownSnapshot(
   { undone: { snapshots } }: RollbackChoice,
 ): HistorySnapshot | undefined {
   const isTaken = snapshots?.volumes.some((each) => each.name === volume && each.isTaken) === true;
-  return isTaken ? all.find(({ id }) => id === snapshots?.id) : undefined;
+  return isTaken ? all.find(({ id }) => id === snapshots.id) : undefined;
 }
 
 /** One from before the target completed may lack the target's own migration, so it does not count. */

@@ -2,6 +2,7 @@
 // the job "migrate" sets. While a rollback restores data, it checks that no task runs beside another version's schema.
 
 import assert from "node:assert/strict";
+import { Readable } from "node:stream";
 import type { ControlDeps } from "../../../manager/control/create-control.ts";
 import { deploymentOf } from "../../../manager/lifecycle/stacks/deployments.ts";
 import { releasesOf } from "../../../manager/lifecycle/stacks/releases/history.ts";
@@ -93,9 +94,11 @@ export class RewindCluster extends BackupCluster {
       ...super.deps,
       clock: { ...systemClock, now: () => this.nowMs },
       streams: {
-        async *connect({ nodeId }, { open }) {
+        connect({ nodeId }, { open }) {
           const volume = open.kind?.$case === "volumes" ? (open.kind.value.history ?? "") : "";
-          yield { frame: { $case: "volumes", value: { volumes: [], history: history(nodeId, volume) } } };
+          return Readable.from([
+            { frame: { $case: "volumes", value: { volumes: [], history: history(nodeId, volume) } } },
+          ]);
         },
       },
     };

@@ -1,15 +1,8 @@
-// Plans the data of a rollback, and describes what the user loses by it.
+// Describes what the user loses by a rollback with data. Pure.
 
 import { ago } from "../../../../proto/base/units.ts";
-import type { DataRollbackPlan, PlanDataRollbackRequest } from "../../../../proto/gen/release-data.ts";
+import type { DataRollbackPlan } from "../../../../proto/gen/release-data.ts";
 import { printStateTime } from "../../../../proto/model/volume/time.ts";
-import { retry } from "../../follow.ts";
-import type { OperationClient } from "../../operation.ts";
-
-export async function planData(client: OperationClient, request: PlanDataRollbackRequest): Promise<DataRollbackPlan> {
-  const control = await client.control();
-  return retry(client, () => control.planDataRollback(request, { signal: client.signal }), { isFirstCall: true });
-}
 
 export function dataLossText({ before, uncovered, volumes }: DataRollbackPlan, nowMs: number): string {
   return [

@@ -5,7 +5,7 @@ import { retry } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import type { PreparedStack } from "../stack/prepare.ts";
 import { withComparedFiles } from "./files.ts";
-import type { DataRollbackPlan } from "../../../../proto/gen/release-data.ts";
+import type { DataRollbackPlan, PlanDataRollbackRequest } from "../../../../proto/gen/release-data.ts";
 
 interface ExportRequest {
   readonly name: string;
@@ -17,6 +17,12 @@ interface ExportRequest {
   readonly data?: DataRollbackPlan | undefined;
   /** Exports this removed stack instead. */
   readonly trashItemId?: string;
+}
+
+/** Finds the release and the snapshots of a rollback with data. */
+export async function planData(client: OperationClient, request: PlanDataRollbackRequest): Promise<DataRollbackPlan> {
+  const control = await client.control();
+  return retry(client, () => control.planDataRollback(request, { signal: client.signal }), { isFirstCall: true });
 }
 
 /** The deploy fails if another command changes the stack first. */

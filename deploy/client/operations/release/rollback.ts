@@ -9,8 +9,8 @@ import type { ImageKept } from "../service/images.ts";
 import { type StackDeployRequest, deployStack, planStack } from "../stack/deploy.ts";
 import type { StackEvent, StackResult } from "../stack/wait.ts";
 import { rollbackVariables } from "../variables/rollback.ts";
-import { exportRelease } from "./export.ts";
-import { dataLossText, planData } from "./data.ts";
+import { exportRelease, planData } from "./export.ts";
+import { dataLossText } from "./data.ts";
 import { ask } from "../stack/ask.ts";
 import type { DataRollbackPlan } from "../../../../proto/gen/release-data.ts";
 

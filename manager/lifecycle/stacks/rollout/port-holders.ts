@@ -42,8 +42,10 @@ export function removePortHolders(turn: Turn, steps: readonly NormalizedStep[]):
 /** Stores a rollout's failure. If no rollback follows to restore the port holders, they return in the same write. */
 export function failRollout(turn: Turn, failed: NormalizedDeployment): void {
   // On restored data, the remaining steps must still be applied (rewind.ts).
-  if (failed.rewind !== undefined)
-    return updateDeployment(turn, withDeploymentState(failed, DeploymentState.ROLLING_BACK, turn.now));
+  if (failed.rewind !== undefined) {
+    updateDeployment(turn, withDeploymentState(failed, DeploymentState.ROLLING_BACK, turn.now));
+    return;
+  }
   const steps = failed.state === DeploymentState.FAILED ? turn.steps() : [];
   // A removal that the plan put first has a step that waits for it and replaces its service, so it stays. The other
   // early removals are those of port holders.

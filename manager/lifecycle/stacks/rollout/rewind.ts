@@ -31,7 +31,10 @@ export function advanceRewind(turn: Turn, rewind: Rewind): void {
   const restores = restoresOf(turn, rewind);
   const fail = (reason: Note): void => updateDeployment(turn, failedDeployment(deployment, reason, now));
   const errors = restores.filter(({ error }) => error !== "").map(({ error, volume }) => `volume ${volume}: ${error}`);
-  if (errors.length > 0) return fail(quoted(errors.slice(0, ERRORS_NAMED_MAX).join("; ")));
+  if (errors.length > 0) {
+    fail(quoted(errors.slice(0, ERRORS_NAMED_MAX).join("; ")));
+    return;
+  }
   const isRestored = isComplete(restores, rewind);
   // The stack keeps running until every snapshot is known to be usable.
   const isStaged = (restore: NormalizedVolumeRestore): boolean =>
@@ -61,7 +64,10 @@ export function abortRewind(turn: Turn, rewind: Rewind): void {
       write(turn, () => endVolumeRestore(tx, { ...restore, isCancelled: true }, { error: "it was cancelled", now }));
   const restores = restoresOf(turn, rewind);
   const isUntouched = restores.filter(({ phase }) => phase === Phase.FAILED).length === rewind.volumes.length;
-  if (isUntouched && !rewind.wasMismatched) return updateDeployment(turn, inPhase(deployment, RewindPhase.ABANDONED));
+  if (isUntouched && !rewind.wasMismatched) {
+    updateDeployment(turn, inPhase(deployment, RewindPhase.ABANDONED));
+    return;
+  }
   stopStack(turn);
   const isStopped = isStackStopped(turn);
   if (!turn.isOverdue && (restores.some(isRestoringVolume) || !isStopped)) return;
@@ -83,7 +89,8 @@ export function finishRewind(turn: Turn): void {
     if (error === undefined) continue;
     stopStack(turn);
     const both = compose(reason, `\nfailed to roll back ${stepTitle(step)}: `, error);
-    return updateDeployment(turn, withFailure(inPhase(deployment, RewindPhase.MISMATCHED), both));
+    updateDeployment(turn, withFailure(inPhase(deployment, RewindPhase.MISMATCHED), both));
+    return;
   }
   replaceOutdated(turn);
   updateDeployment(turn, withFailure(deployment, reason));

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
+import { PlanServiceRequest, UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
 import { retainedOf } from "../../../../../proto/model/service/releases.ts";
 import { Outcome } from "../../../../../proto/model/service/stack-versions.ts";
 import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
@@ -81,6 +81,18 @@ test("the tasks of a service update wait for its snapshots", async () => {
   cluster.fault = () => undefined;
   cluster.until(() => cluster.state === "schema:1 web:2 web:2");
   assert.deepEqual(taken(cluster), ["shop_data true"]);
+});
+
+test("the plan of a service update waits for no snapshot", async () => {
+  const cluster = await deployed();
+  const { id, spec } = cluster.view.services.byName("shop_web")[0] ?? assert.fail();
+  const request = { ...PlanServiceRequest.create({ id }), spec: withImage(spec, "web:2") };
+  const { tasks } = await cluster.controlOf().planService(request, LOCAL);
+  assert.deepEqual(
+    tasks.map(({ nodeId }) => nodeId !== ""),
+    [true, true],
+  );
+  assert.deepEqual(cluster.jobs(), []);
 });
 
 test("a run of failures does not push out the release whose snapshots precede them all", () => {
