@@ -33,6 +33,9 @@ export interface ShimContainerOptions {
 const RECONNECTS_MAX = 5;
 const REPLY_TIMEOUT_MS = 10_000;
 const SHUTDOWN_MS = 15_000;
+/** Snapshots pause some containers every minute, so an exec waits this long for a pause to end. */
+const BRIEF_PAUSE_MS = 2_000;
+const PAUSE_POLL_MS = 20;
 
 export function checkUnfenced(container: Pick<Container, "id" | "isFenced">): void {
   if (!container.isFenced()) return;
@@ -109,11 +112,14 @@ export class ShimContainer implements Container {
   }
 
   async exec(options: ExecOptions, signal: AbortSignal): Promise<ExecSession> {
-    checkUnfenced(this);
-    if (this.isPaused()) {
-      throw preconditionError(`container ${this.id} is paused; unpause it before running commands in it`);
-    }
     const { clock, socketPath } = this.#options;
+    checkUnfenced(this);
+    const untilMs = clock.monotonicMs() + BRIEF_PAUSE_MS;
+    while (this.isPaused()) {
+      if (clock.monotonicMs() >= untilMs)
+        throw preconditionError(`container ${this.id} is paused; unpause it before running commands in it`);
+      await clock.sleep(PAUSE_POLL_MS, signal);
+    }
     const open = { type: FRAME.EXEC, payload: compileExecPlan(options, execCgroupDir(this.#options.cgroup, this.pid)) };
     return withDeadline(
       { clock, ms: REPLY_TIMEOUT_MS, what: "starting a command in the container", parent: signal },

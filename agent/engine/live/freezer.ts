@@ -32,6 +32,11 @@ export class Freezer {
     return this.#pausedBy !== undefined;
   }
 
+  /** The daemon's own pause ends by itself, so an exec or attach may wait it out instead of failing. */
+  get isPausedByUser(): boolean {
+    return this.#pausedBy === "user";
+  }
+
   /** Takes over from an earlier daemon, and ends the pause if that daemon caused it. */
   adopt(): void {
     if (!this.#container.isPaused()) return;

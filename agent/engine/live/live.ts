@@ -213,7 +213,8 @@ export class LiveContainer {
     if (this.#isRemoved) throw noSuchContainer(id);
     // A task container never runs again.
     if (owner === "task") this.need();
-    if (this.#isPaused) throw preconditionError(`container ${id} is paused, unpause the container before attach`);
+    if (this.#freezer?.isPausedByUser === true)
+      throw preconditionError(`container ${id} is paused, unpause the container before attach`);
     const stdin = wanted.stdin && config.options.openStdin;
     const endsInput = stdin && config.options.stdinOnce && !config.container.tty;
     const attached: Attached = new Attached({ stdin, endsInput, onClose: () => void this.#early.delete(attached) });
@@ -238,7 +239,7 @@ export class LiveContainer {
 
   createExec(config: ExecConfig): EngineExec {
     const container = (): Container => {
-      if (this.#isPaused)
+      if (this.#freezer?.isPausedByUser === true)
         throw preconditionError(`Container ${this.#view().id} is paused, unpause the container before exec`);
       return this.need();
     };
