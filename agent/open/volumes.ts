@@ -46,7 +46,7 @@ export function createVolumes(options: SubsystemOptions, events: EventBus, acces
     signal,
     logger,
   });
-  const volumes = new LocalVolumes({
+  const volumes: LocalVolumes = new LocalVolumes({
     dir: join(stateDir, "volumes"),
     storage: options.storage,
     isMember,
@@ -54,6 +54,11 @@ export function createVolumes(options: SubsystemOptions, events: EventBus, acces
     clock,
     random,
     logger,
+    onSized: async (sized) => {
+      const { HistoryKeeper } = await import("../volume/btrfs/history/keeper.ts");
+      // It rejects only when the daemon stops.
+      new HistoryKeeper({ ...access, sized, volumes, clock, random, logger }).run(signal).catch(() => undefined);
+    },
     onChange: ({ action, driver, name }) =>
       events.publish({ type: "volume", action, id: name, attributes: { driver } }),
   });

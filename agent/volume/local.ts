@@ -38,6 +38,8 @@ export interface LocalVolumesOptions extends CatalogOptions {
   readonly plugins?: VolumePlugins;
   /** Defaults to overlay2. */
   readonly storage?: StorageDriver | undefined;
+  /** Called once, when the first volume with a size needs its backend. */
+  readonly onSized?: (sized: SizedVolumes) => Promise<void>;
 }
 
 export interface Volume extends VolumeRecord {
@@ -108,7 +110,11 @@ export class LocalVolumes {
   /** The backend of volumes with a size, which is loaded on first use. */
   sized(): Promise<SizedVolumes> {
     const deps = { ...this.#options, copies: this.copies, staging: this.staging, trash: this.trash };
-    return (this.#sized ??= import("./btrfs/sized-volumes.ts").then((btrfs) => new btrfs.SizedVolumes(deps)));
+    return (this.#sized ??= import("./btrfs/sized-volumes.ts").then(async (btrfs) => {
+      const sized = new btrfs.SizedVolumes(deps);
+      await this.#options.onSized?.(sized);
+      return sized;
+    }));
   }
 
   rescan(signal: AbortSignal): Promise<void> {

@@ -6,6 +6,7 @@ import { type Feature, FeatureFinder } from "./feature-finder.ts";
 import { LEVEL } from "./levels.ts";
 import { MIGRATED_LEVEL } from "./migrated.ts";
 import { LIMITED_VIEWERS } from "./users/stacks.ts";
+import { sizedOptionsOf } from "./volume/sized.ts";
 
 const SHARED_STORAGE: Feature = {
   level: 5,
@@ -112,6 +113,15 @@ export const FEATURES: readonly Feature[] = [
     what: "the effect of a release",
     fields: ["StackVersion.keepsServices?", "StackVersion.endedAtMs?"],
     otherwise: "store",
+  },
+  // Older managers would reject every later update of the service.
+  {
+    level: 5,
+    what: "the volume option snapshots",
+    fields: [],
+    isUsedBy: ({ task }) =>
+      task?.container?.mounts.some((mount) => sizedOptionsOf(mount) && "snapshots" in mount.volumeOptions) === true,
+    otherwise: "refuse",
   },
   // If an older manager drops them, the data goes to the trash without an author.
   {

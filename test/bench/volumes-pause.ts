@@ -1,17 +1,15 @@
 // Measures how long a move interrupts a PostgreSQL database under pgbench, next to a restart of its task.
 
-import { writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { labDir } from "../../deploy/lab/lab.ts";
 import { Ledger } from "../stateful/support/ledger.ts";
 import { checkedTransactions, initializePgbench, startPgbench } from "../stateful/support/pgbench.ts";
-import { DATA_DIR, IMAGE_CHANGES, postgresArchive } from "../stateful/support/postgres-image.ts";
+import { DATA_DIR } from "../stateful/support/postgres-image.ts";
 import type { Bench } from "./main.ts";
 import { BenchLab } from "./support/bench-lab.ts";
 import { inTurns } from "./support/interleave.ts";
+import { importPostgres } from "./support/postgres.ts";
 import type { BenchRow } from "./support/row.ts";
 
-const IMAGE = "tsswarm/postgres:1";
 /** With the write-ahead log, the volume holds about 300 MB. */
 const SCALE = 12;
 const LOAD_MS = 3_000;
@@ -59,13 +57,10 @@ function measure(kind: { readonly engine: string; readonly options: string }, si
 }
 
 async function startDatabase(bench: BenchLab, options: string, signal: AbortSignal): Promise<void> {
-  const archive = `${labDir(bench.lab.name)}/postgres.tar`;
-  await writeFile(archive, postgresArchive());
-  await bench.tsswarm(["import", ...IMAGE_CHANGES.flatMap((change) => ["--change", change]), archive, IMAGE], signal);
   const create = [
-    ...["service", "create", "--name", "db", "--publish", "5432:5432", "--constraint", "node.hostname==w1"],
-    ...["--mount", `source=data,target=${DATA_DIR}${options}`, "--health-cmd", "pg_isready -h 127.0.0.1 -U postgres"],
-    ...["--health-start-period", "1m", "--health-start-interval", "100ms", IMAGE, "-c", "max_wal_size=160MB"],
+    ...["service", "create", "--name", "db", "--constraint", "node.hostname==w1"],
+    ...["--mount", `source=data,target=${DATA_DIR}${options}`, ...(await importPostgres(bench, signal))],
+    ...["-c", "max_wal_size=160MB"],
   ];
   await bench.tsswarm(create, signal);
   await bench.tsswarm(["service", "update", "--constraint-rm", "node.hostname==w1", "db"], signal);

@@ -1,7 +1,7 @@
 // The preallocated file that holds a volume's btrfs file system, its loop device and its mount.
 // Invariant: every block of the file stays allocated, so a full host disk cannot cause I/O errors in the volume.
 
-import { mkdir, open, stat, statfs, truncate, writeFile } from "node:fs/promises";
+import { glob, mkdir, open, readFile, stat, statfs, truncate, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { diskErrorCode } from "../../../proto/base/disk.ts";
 import { preconditionError, unlessCode } from "../../../proto/base/errors.ts";
@@ -15,6 +15,9 @@ export const IMAGE = "btrfs.img";
 /** The kernel refuses to resize a file system to less. */
 export const RESIZED_BYTES_MIN: number = 256 * 2 ** 20;
 export const FINISH_MS_MAX = 600_000;
+const FIRST_METADATA_BYTES = 8 * 2 ** 20;
+/** A smaller file system has chunks that any large write fills completely. */
+const LARGE_CHUNKS_BYTES_MIN = 2 ** 30;
 
 /** Held from the check for free space until the space is taken. */
 const allocating = new Semaphore(1);
@@ -62,6 +65,29 @@ export async function attachImage(dir: string, signal: AbortSignal): Promise<str
   // The host's file system does not support it, which only costs page cache.
   await run(["losetup", "--direct-io=on", device], signal).catch(unlessCode("FailedPrecondition"));
   return device;
+}
+
+/** The directory in which the kernel describes the mounted file system of that loop device. */
+export async function sysfsOf(device: string): Promise<string> {
+  const [found] = await Array.fromAsync(glob(`/sys/fs/btrfs/*/devices/${basename(device)}`));
+  if (found === undefined) throw preconditionError(`/sys/fs/btrfs does not list ${device}: mount sysfs`);
+  return dirname(dirname(found));
+}
+
+/**
+ * mkfs gives metadata only a small chunk, and large writes can turn all other space into half-empty data chunks. Writes and
+ * snapshots would then fail with a third of the volume free, so this moves the metadata to a chunk of the normal size.
+ */
+export async function reserveMetadata(
+  { dir, sysfs }: Readonly<Record<"dir" | "sysfs", string>>,
+  signal: AbortSignal,
+): Promise<void> {
+  const chunkBytes = Number(await readFile(join(sysfs, "allocation", "metadata", "total_bytes"), "utf8"));
+  if (chunkBytes > FIRST_METADATA_BYTES || (await imageBytes(dir)) < LARGE_CHUNKS_BYTES_MIN) return;
+  // It fails if there is no space left to reserve.
+  await run(["btrfs", "balance", "start", "--force", "-m", poolOf(dir)], signal).catch(
+    unlessCode("ResourceExhausted", "FailedPrecondition"),
+  );
 }
 
 /** Grows a mounted file system. Repeating it completes an interrupted call. */

@@ -30,6 +30,17 @@ export async function snapshotLive(pool: Pool, to: string, signal: AbortSignal):
   await pool.withReserve(() => snapshotSubvolume({ from: pool.live, to, isReadOnly: true }, signal), signal);
 }
 
+/** A snapshot ends its transaction, so any later write raises the generation once it is flushed. */
+export async function isUnchangedSince(pool: Pool, snapshotDir: string, signal: AbortSignal): Promise<boolean> {
+  const { createdInGeneration } = await inspectSubvolume(snapshotDir, signal);
+  const isUnchanged = async (): Promise<boolean> =>
+    (await inspectSubvolume(pool.live, signal)).generation <= createdInGeneration;
+  // A busy volume has had a commit since, which saves it the flush.
+  if (!(await isUnchanged())) return false;
+  await pool.sync(signal);
+  return isUnchanged();
+}
+
 /** Turns the live subvolume, if there is one, into a kept snapshot. It takes no extra space. */
 export async function keepLive(
   pool: Pool,

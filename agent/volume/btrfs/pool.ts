@@ -1,7 +1,7 @@
 // One volume's mounted btrfs file system, and the work that is running on it.
-// Layout: live/data (what containers write to), snapshots/<name>/data (snapshots.ts), and tmp/<random>/data (whatever is
-// incomplete or only needed for now). Invariant: nothing leaves tmp/ before it is complete, and nothing is deleted
-// outside it.
+// Layout: live/data (what containers write to), snapshots/<name>/data (snapshots.ts), history/<name>/data
+// (history/entries.ts), and tmp/<random>/data (whatever is incomplete or only needed for now).
+// Invariant: nothing leaves tmp/ before it is complete, and nothing is deleted outside it.
 
 import { mkdir, readdir, rename, statfs } from "node:fs/promises";
 import { join } from "node:path";
@@ -13,7 +13,18 @@ import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import { DATA, type PendingGrowth } from "../record.ts";
-import { attachImage, growImage, imageBytes, isMountPoint, poolOf, shrinkImage, syncPool, trimImage } from "./image.ts";
+import {
+  attachImage,
+  growImage,
+  imageBytes,
+  isMountPoint,
+  poolOf,
+  reserveMetadata,
+  shrinkImage,
+  syncPool,
+  sysfsOf,
+  trimImage,
+} from "./image.ts";
 import { type Snapshot, type SnapshotInfo, listSnapshots, snapshotIn } from "./snapshots.ts";
 import { SUBVOLUME, deleteSubvolume, hasSubvolume } from "./subvolumes.ts";
 
@@ -24,6 +35,7 @@ export interface PoolDeps {
 }
 
 const LIVE = "live";
+const DETACHING = "the volume is being removed or replaced";
 const MS_NOATIME = 1 << 10;
 const CLEAN_MS_MAX = 600_000;
 /** A full volume grows beyond its size in steps of this much or of one percent, for the metadata of snapshots. */
@@ -43,6 +55,8 @@ export class Pool {
   capacityBytes = 0;
   /** The room beyond that size for what restores have staged or replaced (in-place/room.ts). */
   lentBytes = 0;
+  /** Its directory in /sys/fs/btrfs, once it is attached. */
+  sysfs = "";
   readonly #name: string;
   readonly #deps: PoolDeps;
   readonly #resizing = new Semaphore(1);
@@ -51,6 +65,7 @@ export class Pool {
   /** The size that was last asked for, which includes room that a replica has borrowed, but no reserve. */
   #wantedBytes = 0;
   #isNearlyFull = false;
+  #isDetaching = false;
 
   constructor(dir: string, name: string, deps: PoolDeps) {
     this.#name = name;
@@ -62,12 +77,19 @@ export class Pool {
 
   /** Mounts the file system. The first call also cleans up after a crash. Calls must not overlap. */
   async attach(signal: AbortSignal): Promise<string> {
+    this.#isDetaching = false;
     if (this.#device !== undefined && (await isMountPoint(this.root))) return this.#device;
     const device = await attachImage(this.dir, signal);
     for (const name of ["snapshots", "tmp"]) await mkdir(join(this.root, name), { recursive: true, mode: 0o700 });
     for (const name of await readdir(join(this.root, "tmp"))) await this.#clean(join(this.root, "tmp", name));
+    this.sysfs = await sysfsOf(device);
+    await reserveMetadata(this, signal);
     this.#device = device;
     return device;
+  }
+
+  get isAttached(): boolean {
+    return this.#device !== undefined && !this.#isDetaching;
   }
 
   /** Mounts the live subvolume, and nothing else of the file system, on `_data`. */
@@ -86,7 +108,8 @@ export class Pool {
 
   /** The kernel frees the loop device with the last mount. */
   async detach(signal: AbortSignal): Promise<void> {
-    await this.interrupt("the volume is being removed or replaced");
+    this.#isDetaching = true;
+    await this.interrupt(DETACHING);
     await this.unmountData(signal);
     await this.#unmount(this.root, signal);
     this.#device = undefined;
@@ -102,6 +125,11 @@ export class Pool {
     } finally {
       this.#work.delete(stop);
     }
+  }
+
+  /** Like `use`, for work that starts without the volume's lock, and so may come after `detach`. */
+  useAttached<T>(action: (signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
+    return this.isAttached ? this.use(action, signal) : Promise.reject(unavailable(DETACHING));
   }
 
   /** Stops all work, and waits for its processes to exit. */

@@ -3,6 +3,7 @@
 import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { type Reason, because } from "../../../proto/base/reason.ts";
 import type { CopyWork, ReplicateWork } from "../../../proto/gen/volume-jobs.ts";
+import { takesSnapshots } from "../../../proto/model/volume/sized.ts";
 import { kindOf } from "../backends.ts";
 import { dropOutdatedList, lacksList, unpackList } from "../carried-list.ts";
 import { isSpare, unrelatedText, whyNotReceivable } from "../copy-rules.ts";
@@ -86,7 +87,7 @@ async function intoReplica(transfer: Transfer, { returnsRoom }: { readonly retur
     const save = (locked: LockedVolume): Promise<StoredVolume> =>
       locked.save({ ...checkTarget(transfer, locked).record, labels, options, copy });
     await dropOutdatedList(volume, (await copies.locked(name, save, signal)).record);
-    await dropSuperseded(pool, signal);
+    await dropSuperseded(pool, signal, { keepsHistory: takesSnapshots(options) });
     if (returnsRoom) await returnRoom(pool, optionsOf(hello).capacityBytes, signal);
     return bytes;
   };

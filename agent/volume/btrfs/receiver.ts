@@ -5,6 +5,7 @@ import { join, relative } from "node:path";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import { unavailable } from "../../../proto/base/errors.ts";
 import { CONFINED_POOL, startStreaming } from "./commands.ts";
+import { keepOrDelete } from "./history/received.ts";
 import { RESIZED_BYTES_MIN, imageBytes, spaceOf } from "./image.ts";
 import { deleteLive } from "./live.ts";
 import type { Pool } from "./pool.ts";
@@ -65,13 +66,19 @@ export async function receive(pool: Pool, wire: Wire, request: ReceiveRequest, s
   });
 }
 
-/** Deletes what the newest received snapshot supersedes. Call it once the record says that the copy is a replica. */
-export async function dropSuperseded(pool: Pool, signal: AbortSignal): Promise<void> {
+/** Removes what the newest received snapshot supersedes. Call it once the record says that the copy is a replica. */
+export async function dropSuperseded(
+  pool: Pool,
+  signal: AbortSignal,
+  { keepsHistory = false }: { readonly keepsHistory?: boolean } = {},
+): Promise<void> {
   await deleteLive(pool, signal);
   await pool.editing.run(async () => {
     const snapshots = await pool.snapshots();
     const newest = snapshots.findLast(({ kind }) => kind === "received");
-    for (const each of snapshots) if (each.kind !== "kept" && each !== newest) await pool.delete(each.dir);
+    for (const each of snapshots)
+      if (each.kind !== "kept" && each !== newest)
+        await (keepsHistory ? keepOrDelete(pool, each) : pool.delete(each.dir));
   }, signal);
 }
 

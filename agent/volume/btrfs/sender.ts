@@ -6,7 +6,7 @@ import { errorText } from "../../../proto/base/errors.ts";
 import { Claims } from "./claims.ts";
 import { CONFINED_POOL, startStreaming } from "./commands.ts";
 import { spaceOf } from "./image.ts";
-import { snapshotLive } from "./live.ts";
+import { isUnchangedSince, snapshotLive } from "./live.ts";
 import type { Pool, PoolDeps } from "./pool.ts";
 import type { Snapshot } from "./snapshots.ts";
 import { dataIn, inspectSubvolume } from "./subvolumes.ts";
@@ -80,7 +80,7 @@ export class Sender {
     const parent = candidates.findLast(({ uuid }) => offer.uuids.includes(uuid));
     const last = candidates.at(-1);
     const isReusable = !isFinal && last?.kind === "sent" && (last !== parent || last.uuid === offer.newest);
-    if (isReusable && (await this.#isCurrent(last, signal))) return { snapshot: last, parent };
+    if (isReusable && (await isUnchangedSince(this.#pool, last.dir, signal))) return { snapshot: last, parent };
     try {
       const snapshot = await this.#pool.withTemporary(async (dir) => {
         await snapshotLive(this.#pool, dir, signal);
@@ -93,13 +93,6 @@ export class Sender {
       if (isDiskFull(error)) this.#claims.dropIdle();
       throw error;
     }
-  }
-
-  /** A snapshot ends its transaction, so any later write raises the generation once it is flushed. */
-  async #isCurrent(snapshot: Snapshot, signal: AbortSignal): Promise<boolean> {
-    await this.#pool.sync(signal);
-    const { generation } = await inspectSubvolume(this.#pool.live, signal);
-    return generation <= (await inspectSubvolume(snapshot.dir, signal)).createdInGeneration;
   }
 
   async #stream(wire: Wire, { parent, snapshot }: Choice, signal: AbortSignal): Promise<void> {

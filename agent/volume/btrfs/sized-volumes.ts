@@ -156,6 +156,12 @@ export class SizedVolumes implements VolumeBackend {
     return pool;
   }
 
+  /** Returns undefined unless the volume has a size and its file system is mounted. */
+  attached({ path }: StoredVolume): Pool | undefined {
+    const pool = this.#pools.get(path);
+    return pool?.isAttached === true ? pool : undefined;
+  }
+
   /** The copy must be the home, and its lock must be held. */
   async sender(volume: StoredVolume, signal: AbortSignal): Promise<Sender> {
     const found = this.#senders.get(volume.path);

@@ -55,6 +55,11 @@ export async function hasNestedSubvolumes(dir: string, signal: AbortSignal): Pro
   return (await run(["btrfs", "subvolume", "list", "-o", dataIn(dir)], signal)).trim() !== "";
 }
 
+/** Whether the kernel has yet to free the space of a deleted subvolume. */
+export async function hasDeletedSubvolumes(root: string, signal: AbortSignal): Promise<boolean> {
+  return (await run(["btrfs", "subvolume", "list", "-d", root], signal)).trim() !== "";
+}
+
 export async function snapshotSubvolume(
   { from, isReadOnly, to }: { readonly from: string; readonly to: string; readonly isReadOnly: boolean },
   signal: AbortSignal,

@@ -55,6 +55,7 @@ const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler
   replicate: async ({ leases, volumes }) =>
     (await import("../btrfs/jobs.ts")).replicateHandler(await volumes.sized(), leases.grantor),
   lease: async ({ clock, leases }) => (await import("../lease/job.ts")).leaseHandler(leases, clock),
+  snapshot: async (deps) => (await import("../btrfs/history/release-job.ts")).snapshotHandler(deps),
   convert: async (deps) => (await import("../convert.ts")).convertHandler(deps),
   resize: async ({ volumes }) => (await import("../btrfs/jobs.ts")).resizeHandler(await volumes.sized()),
 };

@@ -15,8 +15,7 @@ export interface Writer {
 }
 
 export interface Freeze {
-  readonly volume: string;
-  readonly containers: () => readonly Writer[];
+  readonly writers: () => readonly Writer[];
   readonly limitMs: number;
   readonly clock: Clock;
 }
@@ -35,7 +34,7 @@ export async function whileFrozen(
 ): Promise<void> {
   const { clock, limitMs } = freeze;
   parent.throwIfAborted();
-  const toPause = writersOf(freeze).filter((writer) => writer.running()?.isPaused() === false);
+  const toPause = freeze.writers().filter((writer) => writer.running()?.isPaused() === false);
   const controls = toPause.flatMap((writer) => writer.running()?.thawControl() ?? []);
   const watchdog = await startThawWatchdog(controls, limitMs + WATCHDOG_DELAY_MS);
   const resumes: (() => Promise<void>)[] = [];
@@ -58,17 +57,14 @@ export function disturbed(reason: string): SwarmError {
   return new SwarmError("OutOfSequence", reason);
 }
 
-function writersOf({ containers, volume }: Freeze): readonly Writer[] {
-  return containers().filter((container) =>
-    container
-      .view()
-      .mounts.some(({ mount }) => mount.type === Mount_Type.VOLUME && mount.source === volume && !mount.readOnly),
-  );
+export function writtenVolumes(container: Writer): readonly string[] {
+  const mounts = container.view().mounts.filter(({ mount }) => mount.type === Mount_Type.VOLUME && !mount.readOnly);
+  return [...new Set(mounts.map(({ mount }) => mount.source))];
 }
 
 /** Identifies each running writer and its current pause. Throws if one is not paused. */
 function pausedRuns(freeze: Freeze): string {
-  const runs = writersOf(freeze).flatMap((writer) => {
+  const runs = freeze.writers().flatMap((writer) => {
     const running = writer.running();
     if (running === undefined) return [];
     if (!running.isPaused()) throw disturbed(`container ${writer.view().name} was started or unpaused`);

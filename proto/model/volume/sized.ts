@@ -1,5 +1,5 @@
-// Parses the local driver's options `size`, `replicas`, `replica-interval` and `failover-max-loss`. A volume with a size
-// is a btrfs file system in a preallocated file.
+// Parses the local driver's options `size`, `replicas`, `replica-interval`, `failover-max-loss` and `snapshots`. A volume
+// with a size is a btrfs file system in a preallocated file.
 
 import { type SwarmError, invalid, unlessInvalid } from "../../base/errors.ts";
 import { parseBytes, parseDuration, printBytes, printDuration } from "../../base/units.ts";
@@ -10,7 +10,7 @@ type Options = Readonly<Record<string, string>>;
 
 /** It belongs to a service's mount. Volumes and backups do not store it. */
 export const FAILOVER_OPTION = "failover-max-loss";
-export const SIZED_OPTIONS: readonly string[] = ["size", "replicas", "replica-interval", FAILOVER_OPTION];
+export const SIZED_OPTIONS: readonly string[] = ["size", "replicas", "replica-interval", FAILOVER_OPTION, "snapshots"];
 
 /** A little more than mkfs.btrfs needs. */
 export const CAPACITY_BYTES_MIN: number = 128 * 2 ** 20;
@@ -46,6 +46,9 @@ export function sizedOptions(options: Options): SizedOptions | undefined {
   if (size === undefined) throw invalid(`option ${given} needs the option size, such as size=10G`);
   if (interval !== undefined && replicas === undefined)
     throw invalid("option replica-interval needs the option replicas, such as replicas=2");
+  const { snapshots = "true" } = options;
+  if (snapshots !== "true" && snapshots !== "false")
+    throw invalidOption({ key: "snapshots", text: snapshots }, "true or false");
   const stored = {
     capacityBytes: parseCapacity(size),
     replicas: replicas === undefined ? 1 : parseReplicas(replicas),
@@ -57,6 +60,11 @@ export function sizedOptions(options: Options): SizedOptions | undefined {
 /** The options of a service's mount that its volume is created with. */
 export function storedOptions({ [FAILOVER_OPTION]: _, ...stored }: Options): Options {
   return stored;
+}
+
+/** Whether a volume with a size and these options gets a snapshot each minute. */
+export function takesSnapshots({ snapshots }: Options): boolean {
+  return snapshots !== "false";
 }
 
 /** Whether the mount requests automatic failover. */

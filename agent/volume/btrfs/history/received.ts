@@ -1,0 +1,17 @@
+// Gives a replica a history at no cost, from the snapshots that it has received. It lasts through a failover.
+
+import type { Pool } from "../pool.ts";
+import { type Snapshot, idOf } from "../snapshots.ts";
+import { addToHistory, listHistory } from "./entries.ts";
+import { SNAPSHOT_EVERY_MS } from "./retention.ts";
+
+/** Transfers at the same interval vary a little, and none of those must be skipped. */
+const GAP_MS_MIN = 0.9 * SNAPSHOT_EVERY_MS;
+
+/** Moves a superseded snapshot into the history, or else deletes it. Call it while holding `pool.editing`. */
+export async function keepOrDelete(pool: Pool, snapshot: Snapshot): Promise<void> {
+  const { createdAtMs, dir, kind } = snapshot;
+  const lastAtMs = (await listHistory(pool)).findLast((each) => each.kind === "timed")?.createdAtMs ?? -Infinity;
+  if (kind !== "received" || createdAtMs < lastAtMs + GAP_MS_MIN) await pool.delete(dir);
+  else await addToHistory(pool, dir, { id: idOf(snapshot), kind: "timed", createdAtMs });
+}

@@ -1,0 +1,81 @@
+// Deletes a volume's snapshots: one at a time as they expire or space runs short, and at once before it is full.
+
+import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { isSpare } from "../../copy-rules.ts";
+import { type VolumeRecord, copyOf } from "../../record.ts";
+import { type Writer, whileFrozen, writtenVolumes } from "../../rsync/freeze.ts";
+import type { Pool } from "../pool.ts";
+import { hasDeletedSubvolumes } from "../subvolumes.ts";
+import { type HistoryEntry, listHistory } from "./entries.ts";
+import { allowedCount, expiredOf, surplusOf } from "./retention.ts";
+import { type Room, isShort, roomOf } from "./room.ts";
+import { FREEZE_MS_MAX, type HistoryDeps } from "./take.ts";
+
+export interface Thinned {
+  readonly pool: Pool;
+  readonly record: VolumeRecord;
+}
+
+const FREED_POLL_MS = 20;
+/** A snapshot that a program still has open is not freed. */
+const FREED_MS_MAX = 2_000;
+
+/** Deleting many snapshots together stalls a busy file system, so this deletes at most one. */
+export async function thinByOne(deps: HistoryDeps, { pool, record }: Thinned, signal: AbortSignal): Promise<void> {
+  const moment = { nowMs: deps.clock.now(), isCurrent: copyOf(record).state !== "retired" };
+  const count = allowedCount(await measure({ pool, record }));
+  const choose = (entries: readonly HistoryEntry[]): readonly HistoryEntry[] =>
+    [...expiredOf(entries, moment), ...surplusOf(entries, { ...moment, count })].slice(0, 1);
+  // The next measurement must see the space of this one, or it would delete more than needed.
+  if (await remove(pool, choose, signal)) await freed(deps, pool, signal);
+}
+
+/**
+ * Halves the history until the volume has its reserve again. Space returns only in the background, so the writers are
+ * paused meanwhile: a database survives a pause, but not a failed write.
+ */
+export async function makeRoom(deps: HistoryDeps, volume: Thinned, signal: AbortSignal): Promise<void> {
+  const { clock, containers } = deps;
+  const { pool, record } = volume;
+  const half = (entries: readonly HistoryEntry[]): readonly HistoryEntry[] =>
+    surplusOf(entries, { nowMs: clock.now(), count: Math.floor(thinnable(entries).length / 2) });
+  const thin = async (until: AbortSignal): Promise<void> => {
+    // Space that the writers have freed themselves returns with the next commit.
+    await pool.sync(until);
+    while (isShort(await measure(volume)) && (await remove(pool, half, until))) await freed(deps, pool, until);
+  };
+  const writers = (): readonly Writer[] => containers().filter((each) => writtenVolumes(each).includes(record.name));
+  await whileFrozen({ writers, clock, limitMs: FREEZE_MS_MAX }, thin, signal).catch((error: unknown) => {
+    if (!isSwarmError(error, "DeadlineExceeded", "OutOfSequence")) throw error;
+    return thin(signal);
+  });
+}
+
+export function measure({ pool, record }: Thinned): Promise<Room> {
+  return roomOf(pool, { isSpare: isSpare(record) });
+}
+
+export function thinnable(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
+  return entries.filter(({ kind }) => kind !== "replaced");
+}
+
+/** Returns false if there was nothing to delete. */
+function remove(
+  pool: Pool,
+  choose: (entries: readonly HistoryEntry[]) => readonly HistoryEntry[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  return pool.editing.run(async () => {
+    const chosen = choose(await listHistory(pool));
+    for (const { dir } of chosen) await pool.delete(dir);
+    return chosen.length > 0;
+  }, signal);
+}
+
+async function freed({ clock }: HistoryDeps, pool: Pool, signal: AbortSignal): Promise<void> {
+  const untilMs = clock.monotonicMs() + FREED_MS_MAX;
+  await pool.sync(signal);
+  while (clock.monotonicMs() < untilMs && (await hasDeletedSubvolumes(pool.root, signal)))
+    await clock.sleep(FREED_POLL_MS, signal);
+  await pool.sync(signal);
+}

@@ -1,0 +1,89 @@
+// The snapshots of volumes with a size while real containers write to them.
+
+import assert from "node:assert/strict";
+import { readFileSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, after, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { listHistory } from "../../agent/volume/btrfs/history/entries.ts";
+import { HistoryKeeper } from "../../agent/volume/btrfs/history/keeper.ts";
+import { takeSnapshots } from "../../agent/volume/btrfs/history/take.ts";
+import { openCgroups } from "../../native/index.ts";
+import { defined } from "../../proto/base/assert.ts";
+import { systemClock as clock } from "../../proto/base/clock.ts";
+import { silentLogger as logger } from "../../proto/base/log.ts";
+import { systemRandom as random } from "../../proto/base/random.ts";
+import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import { NEVER, exec, openEngine } from "../container/support/engine.ts";
+import { makeTestBed } from "../container/support/tiny-root.ts";
+import { shell } from "./support/plain-volumes.ts";
+
+const bed = makeTestBed();
+const { close, create, engine, volumes } = await openEngine(bed, "state");
+const sized = await volumes.sized();
+const deps = { volumes, sized, containers: () => engine.list(), clock, random, logger };
+
+after(async () => {
+  for (const record of volumes.named()) await sized.detach(volumes.stored(record), NEVER);
+  close();
+  await openCgroups().removeTree(bed.cgroupParent, NEVER);
+  bed.remove();
+});
+
+async function runOn(t: TestContext, names: readonly string[], script: string, size = "128M") {
+  const mounts = names.map((source) =>
+    Mount.create({ type: Mount_Type.VOLUME, source, target: `/${source}`, volumeOptions: { size } }),
+  );
+  const container = await create(script, { container: { mounts } });
+  t.after(() => container.remove({ force: true, volumes: true }));
+  await container.start();
+  return container;
+}
+
+const poolOf = (name: string) => defined(sized.attached(volumes.copies.find(name)), name);
+
+test("the volumes of one container show the same instant", async (t) => {
+  await runOn(t, ["log", "table"], "n=0; while :; do n=$((n+1)); echo $n >> /log/n; echo $n >> /table/n; done");
+  await setTimeout(200);
+  const homes = new Map(["log", "table"].map((name) => [name, poolOf(name)]));
+  for (let round = 0; round < 10; round++)
+    await takeSnapshots(deps, { homes, id: `00000000000${round}`, kind: "timed" }, NEVER);
+  const [logs, tables] = await Promise.all([...homes.values()].map(listHistory));
+  const linesOf = ({ dir }: { dir: string }) => readFileSync(join(dir, "data/n"), "utf8").split("\n").length;
+  assert.equal(logs.length, 10);
+  for (const [index, log] of logs.entries()) {
+    assert.deepEqual([tables[index].id, tables[index].createdAtMs], [log.id, log.createdAtMs]);
+    assert.ok([0, 1].includes(linesOf(log) - linesOf(tables[index])), `snapshot ${index}`);
+  }
+});
+
+test("an exec waits for the daemon's pause instead of failing", async (t) => {
+  const container = await runOn(t, ["paused"], "exec sleep 600");
+  const resume = await container.pauseBriefly();
+  const done = exec(container, "sh", "-c", ": >/paused/ran");
+  await setTimeout(200);
+  assert.deepEqual(readdirSync(volumes.dirOf("paused")), []);
+  await resume();
+  await done;
+  assert.deepEqual(readdirSync(volumes.dirOf("paused")), ["ran"]);
+});
+
+test("a container that replaces most of its data at full speed gets the space that snapshots held", async (t) => {
+  const write = "busybox dd if=/dev/zero of=/big/file bs=1M count=1400 conv=fsync";
+  const script = `set -e; ${write}; echo >/big/ready; until [ -e /big/go ]; do sleep 0.1; done; busybox rm /big/file; ${write}; echo >/big/done; exec sleep 600`;
+  const container = await runOn(t, ["big"], script, "2G");
+  const has = (file: string) => readdirSync(volumes.dirOf("big")).includes(file);
+  const until = async (file: string) => {
+    while (!has(file) && container.running() !== undefined) await setTimeout(50);
+    assert.ok(has(file), `the container failed before ${file}`);
+  };
+  await until("ready");
+  await takeSnapshots(deps, { homes: new Map([["big", poolOf("big")]]), id: "000000000000", kind: "release" }, NEVER);
+  assert.equal((await listHistory(poolOf("big"))).length, 1);
+  const stop = new AbortController();
+  t.after(() => stop.abort());
+  new HistoryKeeper(deps).run(stop.signal).catch(() => undefined);
+  shell("touch go", volumes.dirOf("big"));
+  await until("done");
+  assert.ok((await listHistory(poolOf("big"))).every(({ kind }) => kind !== "release"));
+});
