@@ -1,5 +1,6 @@
 // Measures pgbench's rate on a volume with the default snapshots, next to the same volume without them.
 
+import { rename } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { listHistory } from "../../agent/volume/btrfs/history/entries.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
@@ -12,9 +13,9 @@ import { median, rounded } from "./support/statistics.ts";
 
 /** The tables and indexes take 1.1 GB. */
 const SCALE = 75;
-/** Any such period has two snapshots. */
-const ROUND_MS = 120_000;
-const RUNS = 3;
+/** Any such period has one snapshot. */
+const ROUND_MS = 60_000;
+const RUNS = 5;
 const SIDES = [
   { name: "on", options: "" },
   { name: "off", options: ",volume-opt=snapshots=false" },
@@ -36,9 +37,10 @@ async function measure(bench: BenchLab, signal: AbortSignal) {
     await bench.tsswarm(["service", "rm", name], signal);
     return result;
   };
-  const rate = async (): Promise<number> => {
+  const rate = async (name: string): Promise<number> => {
     const before = await checkedTransactions(lab, host);
     const stop = startPgbench(lab, host);
+    await expireOldest(bench, name);
     await sleep(ROUND_MS, undefined, { signal }).finally(async () => {
       const errors = await stop();
       if (errors !== undefined) throw new Error(`pgbench failed: ${errors}`);
@@ -48,9 +50,10 @@ async function measure(bench: BenchLab, signal: AbortSignal) {
   for (const side of SIDES) await running(side, () => initializePgbench(lab, host, SCALE));
   const rates = SIDES.map((): number[] => []);
   for (let round = 0; round < RUNS; round++)
-    for (const index of round % 2 === 0 ? [0, 1] : [1, 0]) rates[index].push(await running(SIDES[index], rate));
-  const kept = await Promise.all(SIDES.map(({ name }) => snapshotCount(bench, name)));
-  if (kept[0] < 2 * RUNS || kept[1] > 0) throw new Error(`the two volumes kept ${kept.join(" and ")} snapshots`);
+    for (const index of round % 2 === 0 ? [0, 1] : [1, 0])
+      rates[index].push(await running(SIDES[index], () => rate(SIDES[index].name)));
+  const kept = (await Promise.all(SIDES.map(({ name }) => historyOf(bench, name)))).map(({ length }) => length);
+  if (kept[0] < RUNS || kept[1] > 0) throw new Error(`the two volumes kept ${kept.join(" and ")} snapshots`);
   const [ours, peer] = rates.map((each) => rounded(median(each)));
   const ratios = rates[0].map((each, round) => rounded(each / rates[1][round]));
   return {
@@ -65,6 +68,14 @@ async function measure(bench: BenchLab, signal: AbortSignal) {
   };
 }
 
-async function snapshotCount({ lab }: BenchLab, name: string): Promise<number> {
-  return (await listHistory({ root: `${labNodePaths(lab.name, "m1").stateDir}/volumes/${name}/pool` })).length;
+function historyOf({ lab }: BenchLab, name: string): ReturnType<typeof listHistory> {
+  return listHistory({ root: `${labNodePaths(lab.name, "m1").stateDir}/volumes/${name}/pool` });
+}
+
+/** After its first hour, a volume also deletes a snapshot each minute. Backdating the oldest has that effect at once. */
+async function expireOldest(bench: BenchLab, name: string): Promise<void> {
+  const [oldest, next, ...rest] = await historyOf(bench, name);
+  if (oldest === undefined || next === undefined || rest.length === 0) return;
+  for (const [index, { createdAtMs, dir }] of [oldest, next].entries())
+    await rename(dir, dir.replace(`/${createdAtMs}.`, `/${index + 1}.`));
 }

@@ -21,11 +21,11 @@ const PENDING_COUNTERS = ["bytes_may_use", "bytes_reserved"];
 
 /** A spare copy must be able to return the room that a transfer has borrowed, so its history may not use that. */
 export async function roomOf(pool: Pool, { isSpare }: { readonly isSpare: boolean }): Promise<Room> {
-  const { capacityBytes, dir, sysfs } = pool;
+  const { capacityBytes, dir, lentBytes, sysfs } = pool;
   const read = async (name: string): Promise<number> =>
     Number(await readFile(join(sysfs, "allocation", "data", name), "utf8"));
   const pending = await Promise.all(PENDING_COUNTERS.map(read));
-  const borrowedBytes = isSpare ? Math.max(0, (await imageBytes(dir)) - capacityBytes) : 0;
+  const borrowedBytes = isSpare ? Math.max(0, (await imageBytes(dir)) - capacityBytes - lentBytes) : 0;
   const { availableBytes } = await spaceOf(dir);
   return {
     availableBytes: pending.reduce((left, bytes) => left - bytes, availableBytes - borrowedBytes),
