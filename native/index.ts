@@ -25,6 +25,7 @@ export { type ConfinedExit, type ConfinedProcess, findProgram, startConfined } f
 export type { ConfinedMount, ConfinedProgram } from "./confine/policy.ts";
 export { volumeEngines } from "./volume-engines.ts";
 export { type TreeTotals, measureTree, pruneTree, scanTree, syncFileSystem } from "./confine/manifest.ts";
+export { type KillWatchdog, startKillWatchdog } from "./container/kill-watchdog.ts";
 export { startThawWatchdog } from "./cgroup/thaw-watchdog.ts";
 export { AppArmor } from "./apparmor/host.ts";
 export { APPARMOR_MOUNT_PROFILE, APPARMOR_PROFILE } from "./apparmor/profile.ts";

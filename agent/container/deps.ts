@@ -70,9 +70,20 @@ export interface ContainerNetwork {
   reconcile(containerIds: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
 }
 
+export type { Loan } from "../volume/scratch/loans.ts";
+
 export type ContainerVolumes = Pick<
   LocalVolumes,
-  "driverOf" | "needsSeed" | "optionsOf" | "hold" | "keepAnonymous" | "keepCopy" | "release" | "forget" | "reconcile"
+  | "driverOf"
+  | "needsSeed"
+  | "optionsOf"
+  | "hold"
+  | "keepAnonymous"
+  | "keepCopy"
+  | "release"
+  | "forget"
+  | "reconcile"
+  | "scratch"
 >;
 
 export interface ContainerImages {

@@ -48,6 +48,8 @@ export interface ContainerRequest {
   readonly isOfBuild?: boolean;
   /** For the task of a `service run`. */
   readonly isOneOff?: boolean;
+  /** For the task of a `service run --at`: the directories of its scratch copies, by ID. */
+  readonly scratchDirs?: ReadonlyMap<string, string> | undefined;
   /** Which data its kept anonymous volumes must have. */
   readonly renewal?: Renewal | undefined;
   /** The initial terminal size. */

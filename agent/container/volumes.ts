@@ -5,6 +5,7 @@ import { posix } from "node:path";
 import { invalid } from "../../proto/base/errors.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { IMAGE_VOLUMES_MAX, uncoveredPaths } from "../../proto/model/image/volumes.ts";
+import { SCRATCH_LABEL } from "../../proto/model/service/one-off.ts";
 import { isPlugin } from "../../proto/model/volume/drivers.ts";
 import { storedOptions } from "../../proto/model/volume/sized.ts";
 import { ANONYMOUS_LABEL } from "../../proto/model/volume/volume.ts";
@@ -26,7 +27,16 @@ import type { Origin } from "../volume/refill.ts";
 export async function withVolumes<
   Request extends Pick<
     ContainerRequest,
-    "expectedPaths" | "id" | "isOfBuild" | "isOneOff" | "isTrial" | "renewal" | "requiredVolumes" | "spec" | "title"
+    | "expectedPaths"
+    | "id"
+    | "isOfBuild"
+    | "isOneOff"
+    | "isTrial"
+    | "renewal"
+    | "requiredVolumes"
+    | "scratchDirs"
+    | "spec"
+    | "title"
   >,
 >(
   request: Request,
@@ -39,11 +49,13 @@ export async function withVolumes<
   const declared = request.isOfBuild === true ? [] : Object.keys(image.config.config?.Volumes ?? {});
   const ofImage = imageVolumes(requested, declared);
   const mounts = isOneOff === true ? withoutStandIns(spec, ofImage) : [...requested, ...ofImage];
-  const ofVolumes = mounts.filter(({ type }) => type === Mount_Type.VOLUME);
+  const scratchDirOf = (mount: Mount): string | undefined =>
+    request.scratchDirs?.get(mount.volumeLabels[SCRATCH_LABEL] ?? "");
+  const ofVolumes = mounts.filter((mount) => mount.type === Mount_Type.VOLUME && scratchDirOf(mount) === undefined);
   const uses = ofVolumes.map((mount) => useOf(mount, image, { ...request, mounts }));
   const dirs = await volumes.hold({ containerId: id, task: title, isOneOff, uses, required }, signal);
   const withDirs = mounts.map((mount): ResolvedMount => {
-    const dir = dirs[ofVolumes.indexOf(mount)];
+    const dir = scratchDirOf(mount) ?? dirs[ofVolumes.indexOf(mount)];
     if (dir === undefined) return mount;
     const { o = "" } = volumes.optionsOf(mount.source) ?? mount.volumeOptions;
     return { ...dirMount(mount, dir), ...(/(?:^|,)r?bind(?:,|$)/.test(o) && { isHostDirectory: true }) };

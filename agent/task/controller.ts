@@ -36,6 +36,7 @@ import { serveStream } from "./streams.ts";
 import { isSidecar } from "./sidecar-rules.ts";
 import type { Sidecars } from "./sidecars.ts";
 import { OneOffRelay } from "./one-off.ts";
+import type { ScratchTask } from "./scratch/run.ts";
 import { statusOf } from "./status.ts";
 import { IMAGE_VOLUMES_MAX } from "../../proto/model/image/volumes.ts";
 import { changedCopiesOf, keepPrivateCopies, startKeepingCopies } from "./private-copies.ts";
@@ -52,6 +53,7 @@ export class ContainerController implements Controller {
   /** Undefined without routes. */
   readonly #ports: PortWatch | undefined;
   readonly #oneOff: OneOffRelay | undefined;
+  readonly #scratch: ScratchTask | undefined;
   #task: NormalizedTask;
   readonly #onClose: (controller: ContainerController) => void;
   readonly #stopper: TaskStopper;
@@ -64,11 +66,13 @@ export class ContainerController implements Controller {
     readonly imageVolumes?: readonly string[] | undefined;
     readonly files: TaskFiles;
     readonly sidecars: Sidecars;
+    readonly scratch?: ScratchTask | undefined;
     /** Limits concurrent creations. */
     readonly making: Semaphore;
     readonly onClose: (controller: ContainerController) => void;
   }) {
-    const { deps, files, found, imageVolumes, making, sidecars, task } = options;
+    const { deps, files, found, imageVolumes, making, scratch, sidecars, task } = options;
+    this.#scratch = scratch;
     this.#deps = deps;
     this.#sidecars = sidecars;
     this.#task = task;
@@ -96,7 +100,7 @@ export class ContainerController implements Controller {
       },
     });
     startKeepingCopies(deps, { task, unit: this.#unit });
-    this.#oneOff = task.spec.oneOff && new OneOffRelay(this.#unit);
+    this.#oneOff = task.spec.oneOff && new OneOffRelay(this.#unit, scratch);
     const shared = { task: () => this.#task, unit: this.#unit };
     this.#stopper = new TaskStopper({
       ...shared,
@@ -110,7 +114,7 @@ export class ContainerController implements Controller {
       this.#sidecars.changed();
     };
     this.#health = new TaskHealth({ ...shared, clock: deps.clock, stopper: this.#stopper, onChange }, found.health);
-    this.#creator = new TaskCreator({ ...shared, deps, files, imageVolumes, sidecars, health: this.#health });
+    this.#creator = new TaskCreator({ ...shared, deps, files, imageVolumes, scratch, sidecars, health: this.#health });
     this.#engineView = deps.engine?.show({
       ...taskContainerSource(task, deps.node),
       config: () => taskContainerSource(this.#task, deps.node).config(),
@@ -127,6 +131,11 @@ export class ContainerController implements Controller {
 
   get serviceName(): string {
     return this.#task.serviceName;
+  }
+
+  /** The PID of the container's first process, if it is running. */
+  get pid(): number | undefined {
+    return this.#unit.isAlive ? this.#unit.pid : undefined;
   }
 
   /** Also available after the task has ended. */
@@ -228,6 +237,7 @@ export class ContainerController implements Controller {
 
   close(): void {
     this.#oneOff?.close();
+    this.#scratch?.close();
     this.#engineView?.close();
     this.#deps.shipper?.release(this.#unit.dir);
     this.#unit.close();

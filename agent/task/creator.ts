@@ -13,6 +13,7 @@ import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { mountsAtStart } from "./block-volumes.ts";
 import type { TaskFiles } from "./secrets/task-files.ts";
 import type { TaskDeps } from "./deps.ts";
+import type { ScratchTask } from "./scratch/run.ts";
 import { withSeeds } from "./seeds.ts";
 import { TaskHealth } from "./health.ts";
 import { mayHaveTrial, needsTrial, withoutNetworks } from "./trial.ts";
@@ -27,6 +28,7 @@ interface CreatorOptions {
   readonly files: TaskFiles;
   readonly health: TaskHealth;
   readonly sidecars: Sidecars;
+  readonly scratch: ScratchTask | undefined;
   readonly imageVolumes?: readonly string[] | undefined;
 }
 
@@ -112,12 +114,19 @@ export class TaskCreator {
     this.#pulledDigest = image.pulledDigest;
     const isJoining = task.spec.networkOf !== undefined && !isTrial;
     const joins = isJoining ? { network: await this.#options.sidecars.join(task.id, signal) } : {};
-    const create = (): Promise<HealthCheck | undefined> =>
+    const create = (scratchDirs?: ReadonlyMap<string, string>): Promise<HealthCheck | undefined> =>
       this.#options.files.provide(
         task,
-        { make: (request) => this.#unit.make({ ...request, isTrial, joins }, image, signal), report, image },
+        {
+          make: (request) => this.#unit.make({ ...request, isTrial, joins, scratchDirs }, image, signal),
+          report,
+          image,
+        },
         signal,
       );
+    const { scratch } = this.#options;
+    // A scratch run uses the health check only to wait for the service, so a busy one is never stopped as unhealthy.
+    if (scratch !== undefined) return scratch.create({ create, image, report, unit: this.#unit }, signal);
     this.#options.health.created(await (isTrial ? create() : this.#options.sidecars.create(task.id, create, signal)));
   }
 

@@ -23,6 +23,8 @@ import { CONCURRENT_CREATES_MAX } from "../container/unit.ts";
 import { TaskFiles } from "./secrets/task-files.ts";
 import type { TaskDeps } from "./deps.ts";
 import { networkRequestOf } from "./request.ts";
+import type { ScratchRun } from "../../proto/gen/scratch-runs.ts";
+import type { ScratchTask } from "./scratch/run.ts";
 import { Sidecars } from "./sidecars.ts";
 
 /** Timeout for removing a leftover container. */
@@ -77,6 +79,7 @@ export class ContainerExecutor implements Executor {
     const imageVolumes = found.record && (await this.#options.volumesOfImage?.(found.record.imageId));
     if (kind === "running" || kind === "created")
       this.#resume({ containerId, pid: found.existing.container.pid, network: networkRequestOf(task) }, signal);
+    const scratch = task.spec.oneOff?.scratch && (await this.#scratchOf(task, task.spec.oneOff.scratch));
     const onClose = (closed: ContainerController): void => void this.#controllers.delete(closed);
     const controller = new ContainerController({
       deps: this.#options,
@@ -85,6 +88,7 @@ export class ContainerExecutor implements Executor {
       imageVolumes,
       files: this.#files,
       sidecars: this.#sidecars,
+      scratch,
       making: this.#making,
       onClose,
     });
@@ -113,6 +117,12 @@ export class ContainerExecutor implements Executor {
       const usage = await controller.usage(signal);
       if (usage !== undefined) yield usage;
     }
+  }
+
+  async #scratchOf(task: NormalizedTask, run: ScratchRun): Promise<ScratchTask> {
+    const servicePid = (): number | undefined =>
+      [...this.#controllers].find(({ pid, serviceName }) => serviceName === task.spec.oneOff?.serviceName && pid)?.pid;
+    return new (await import("./scratch/run.ts")).ScratchTask({ deps: this.#options, task, run, servicePid });
   }
 
   /** Not awaited, because the container keeps running whether or not its networks can be resumed now. */

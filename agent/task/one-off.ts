@@ -11,6 +11,7 @@ import { RUN_FAILED } from "../../proto/model/service/one-off.ts";
 import { ResumableStream, streamLost } from "../../proto/rpc/resumable-stream.ts";
 import type { ContainerUnit } from "../container/unit.ts";
 import { execFailureCode } from "../engine/errors.ts";
+import type { ScratchTask } from "./scratch/run.ts";
 import { serveSession } from "./streams.ts";
 
 /** How long the command waits for a client that does not read its output. */
@@ -18,6 +19,7 @@ const STALL_TIMEOUT_MS = 86_400_000;
 
 export class OneOffRelay {
   readonly #unit: ContainerUnit;
+  readonly #scratch: ScratchTask | undefined;
   readonly #stream = new ResumableStream();
   readonly #client = Promise.withResolvers<RunOpen>();
   readonly #started = Promise.withResolvers<Session>();
@@ -25,8 +27,11 @@ export class OneOffRelay {
   /** An earlier daemon started the container, so some of its output may be missing. */
   readonly #isAdopted: boolean;
   #isStopped = false;
+  /** The command that a scratch run has started in the container. */
+  #command: Session | undefined;
 
-  constructor(unit: ContainerUnit) {
+  constructor(unit: ContainerUnit, scratch?: ScratchTask) {
+    this.#scratch = scratch;
     this.#unit = unit;
     this.#isAdopted = !["none", "half", "created"].includes(unit.existing.kind);
     // It rejects only after `close`, when no client can connect.
@@ -49,7 +54,7 @@ export class OneOffRelay {
       session.close();
       throw error;
     }
-    this.#started.resolve(session);
+    this.#started.resolve(this.#scratch?.enter(session, size) ?? session);
   }
 
   failedToStart(error: unknown): void {
@@ -83,7 +88,9 @@ export class OneOffRelay {
     for await (const { frame } of this.#stream.incoming(input, signal)) {
       const { existing } = this.#unit;
       const number = frame?.$case === "signal" ? signalNumber(frame.value) : undefined;
-      if (number !== undefined && existing.kind === "running") await existing.container.kill(number, signal);
+      if (number === undefined || existing.kind !== "running") continue;
+      if (this.#command === undefined) await existing.container.kill(number, signal);
+      else this.#command.kill(number);
     }
   }
 
@@ -94,7 +101,9 @@ export class OneOffRelay {
       await this.#stream.put({ frame: { $case: "exit", value: { code } } }, signal);
     };
     try {
-      for await (const { frame } of serveSession(await this.#started.promise, this.#stream.read(), signal)) {
+      const session = await this.#started.promise;
+      if (this.#scratch?.hasCommand === true) this.#command = session;
+      for await (const { frame } of serveSession(session, this.#stream.read(), signal)) {
         if (frame?.$case === "exit" && this.#isStopped)
           await fail("the task was stopped before the command had finished", frame.value.code || RUN_FAILED);
         else await this.#stream.put({ frame }, signal);

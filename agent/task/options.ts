@@ -16,7 +16,7 @@ export function optionsOf({ generic, spec }: NormalizedTask): MachineOptions {
   const deviceIds = [...devices, ...generic.flatMap(({ names }) => names)].filter(isCdiName);
   return {
     ...MachineOptions.create(),
-    openStdin: spec.oneOff?.stdin === true,
+    openStdin: spec.oneOff?.stdin === true && spec.oneOff.scratch?.command === undefined,
     privileged,
     seccomp,
     shmBytes,

@@ -23,6 +23,7 @@ import type { Refills } from "./refill.ts";
 import type { Removal } from "./removals.ts";
 import { type HoldRequest, type VolumeRequest, anonymous, checkNoFailover, checkSameOptions } from "./request.ts";
 import { VolumeReplicaGate } from "./replica-gate.ts";
+import type { ScratchLoans } from "./scratch/loans.ts";
 import { STAGED, StagedCopies } from "./staging.ts";
 import { type NodeTrash, TRASH } from "./trash/trash.ts";
 import type { StoredVolume } from "./types.ts";
@@ -66,6 +67,7 @@ export class LocalVolumes {
   readonly #mounts: VolumeMounts;
   readonly #users: VolumeUsers;
   #sized: Promise<SizedVolumes> | undefined;
+  #scratch: Promise<ScratchLoans> | undefined;
 
   constructor(options: LocalVolumesOptions) {
     this.#options = options;
@@ -115,6 +117,13 @@ export class LocalVolumes {
       await this.#options.onSized?.(sized);
       return sized;
     }));
+  }
+
+  /** The copies of `service run --at`. */
+  scratch(): Promise<ScratchLoans> {
+    return (this.#scratch ??= import("./scratch/loans.ts").then(
+      (loans) => new loans.ScratchLoans(this.#options.clock),
+    ));
   }
 
   rescan(signal: AbortSignal): Promise<void> {

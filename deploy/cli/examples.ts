@@ -57,6 +57,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Back up a volume now", "tsswarm volume backup data"],
     ["Back it up every night, and keep a week", "tsswarm volume backup data --schedule @daily --keep-daily 7"],
   ],
+  "volume convert": [["Let a volume keep snapshots", "tsswarm volume convert --size 20G data"]],
   "volume move": [
     ["Show what would move, and its size", "tsswarm volume move --plan data w2"],
     ["Move a volume and its tasks", "tsswarm volume move data w2"],
@@ -150,6 +151,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   "service run": [
     ["Run a job now, and exit with its result", "tsswarm service run nightly"],
     ["Open a console", "tsswarm service run -it web rails console"],
+    ["Dump a table as it was an hour ago", "tsswarm service run --at 1h db pg_dump -t orders > orders.sql"],
     ["Inspect the data of a stopped service", "tsswarm service run --with-volumes db ls /var/lib/postgresql"],
   ],
   "service create": [

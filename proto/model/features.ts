@@ -123,6 +123,13 @@ export const FEATURES: readonly Feature[] = [
       task?.container?.mounts.some((mount) => sizedOptionsOf(mount) && "snapshots" in mount.volumeOptions) === true,
     otherwise: "refuse",
   },
+  {
+    level: 5,
+    what: "service run --at",
+    fields: ["TaskSpec.oneOff.scratch?", "VolumeJob.work.scratch"],
+    otherwise: "refuse",
+    onNodes: true,
+  },
   // If an older manager drops them, the data goes to the trash without an author.
   {
     level: 5,

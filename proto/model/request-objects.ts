@@ -3,6 +3,7 @@
 
 import type { ControlService, UpdateServiceRequest } from "../gen/control.ts";
 import type { LocalService } from "../gen/local.ts";
+import type { RunServiceRequest } from "../gen/one-off.ts";
 import type { DeployStackRequest } from "../gen/stacks.ts";
 
 export type CallName = keyof ControlService | keyof LocalService;
@@ -18,6 +19,8 @@ export const REQUEST_OBJECTS: Readonly<Partial<Record<CallName, (request: never)
   createService: service,
   updateService: service,
   planService: service,
+  runService: ({ earlier }: RunServiceRequest) =>
+    earlier === undefined ? [] : [["service", { spec: { task: { oneOff: { scratch: {} } } } }]],
   deployStack: ({ options, part }: DeployStackRequest) => [
     ...(options?.redeploy?.data === undefined ? [] : [["deployment", { rewind: {} }] as const]),
     ...(part?.isProtected === true ? [["stackProtection", {}] as const] : []),

@@ -4,7 +4,7 @@
 // Invariant: nothing leaves tmp/ before it is complete, and nothing is deleted outside it.
 
 import { mkdir, readdir, rename, statfs } from "node:fs/promises";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { VolumeTool } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { isDiskFull, isNearlyFull } from "../../../proto/base/disk-full.ts";
@@ -36,6 +36,8 @@ export interface PoolDeps {
 
 const LIVE = "live";
 const DETACHING = "the volume is being removed or replaced";
+/** The mount point in a temporary directory. */
+const MOUNTED = "mounted";
 const MS_NOATIME = 1 << 10;
 const CLEAN_MS_MAX = 600_000;
 /** A full volume grows beyond its size in steps of this much or of one percent, for the metadata of snapshots. */
@@ -93,13 +95,16 @@ export class Pool {
   }
 
   /** Mounts the live subvolume, and nothing else of the file system, on `_data`. */
-  async mountData(signal: AbortSignal): Promise<void> {
-    const device = await this.attach(signal);
-    const target = join(this.dir, DATA);
-    if (await isMountPoint(target)) return;
-    // Access times would make every read a change that has to be replicated.
-    const mount = { type: "btrfs", device, flags: MS_NOATIME, data: `nodiscard,subvol=${LIVE}/${SUBVOLUME}` };
-    await new VolumeTool(this.#deps).mount(mount, target, signal);
+  mountData(signal: AbortSignal): Promise<void> {
+    return this.#mount({ dir: this.live, target: join(this.dir, DATA) }, signal);
+  }
+
+  /** Mounts the subvolume in a directory of `withTemporary` for a container, because the top level forbids programs. */
+  async mountTemporary(dir: string, signal: AbortSignal): Promise<string> {
+    const target = join(dir, MOUNTED);
+    await mkdir(target);
+    await this.#mount({ dir, target }, signal);
+    return target;
   }
 
   unmountData(signal: AbortSignal): Promise<void> {
@@ -232,12 +237,22 @@ export class Pool {
 
   /** It also runs after an abort, so it has a deadline of its own. */
   async #clean(dir: string): Promise<void> {
-    await deleteSubvolume(dir, AbortSignal.timeout(CLEAN_MS_MAX)).catch((error: unknown) => {
+    const signal = AbortSignal.timeout(CLEAN_MS_MAX);
+    const deleted = this.#unmount(join(dir, MOUNTED), signal).then(() => deleteSubvolume(dir, signal));
+    await deleted.catch((error: unknown) => {
       this.#deps.logger.warn("failed to delete a snapshot; will retry at the next daemon start", {
         path: dir,
         error: errorText(error),
       });
     });
+  }
+
+  async #mount({ dir, target }: Readonly<Record<"dir" | "target", string>>, signal: AbortSignal): Promise<void> {
+    const device = await this.attach(signal);
+    if (await isMountPoint(target)) return;
+    const data = `nodiscard,subvol=${relative(this.root, dir)}/${SUBVOLUME}`;
+    // Access times would make every read a change that has to be replicated.
+    await new VolumeTool(this.#deps).mount({ type: "btrfs", device, flags: MS_NOATIME, data }, target, signal);
   }
 
   async #unmount(path: string, signal: AbortSignal): Promise<void> {

@@ -60,8 +60,10 @@ export class Activities {
   }
 }
 
-/** A backup or a test does not change the volume, and may take long to end, so only another of its kind waits for it. */
+/** These do not change the volume, and may take long to end, so only another of the same kind waits for one. */
+const READERS: readonly (string | undefined)[] = ["backup", "restoreTest", "scratch"];
+
 function delays(ending: VolumeJob, next: VolumeJob): boolean {
   const kind = ending.work?.$case;
-  return ending.volume === next.volume && ((kind !== "backup" && kind !== "restoreTest") || next.work?.$case === kind);
+  return ending.volume === next.volume && (!READERS.includes(kind) || next.work?.$case === kind);
 }

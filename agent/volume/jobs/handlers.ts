@@ -42,6 +42,7 @@ const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler
   purge: async ({ volumes }) => (await import("../trash/jobs.ts")).purgeHandler(volumes),
   restoreTest: async (deps) => (await import("../backup/restore-test.ts")).restoreTestHandler(deps),
   scrub: async (deps) => (await import("../scrub-job.ts")).scrubHandler(deps),
+  scratch: async (deps) => (await import("../scratch/job.ts")).scratchHandler(deps),
   copy: async (deps) => (await import("../rsync/copy-job.ts")).createCopyHandler(deps),
   activate: async ({ leases, volumes }) =>
     (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies, leases.grantor).activate,

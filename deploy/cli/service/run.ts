@@ -2,6 +2,9 @@
 
 import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { signalNumber } from "../../../proto/base/signals.ts";
+import type { EarlierData } from "../../../proto/gen/one-off.ts";
+import type { ScratchSource } from "../../../proto/gen/scratch-runs.ts";
+import { parseVolumeTime, printStateTime } from "../../../proto/model/volume/time.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { RUN_FAILED, isOneOff } from "../../../proto/model/service/one-off.ts";
@@ -25,6 +28,9 @@ export interface RunFlags
   readonly detach?: boolean;
   readonly entrypoint?: string;
   readonly withVolumes?: boolean;
+  readonly at?: string;
+  readonly withNetworks?: boolean;
+  readonly empty?: readonly string[];
 }
 
 interface RunArguments {
@@ -89,6 +95,7 @@ async function runOneOff(context: Context, given: RunArguments): Promise<void> {
     const exited = runCommand(context, { ...request, stream, cancel: cancel.signal }, (event) => {
       isStarted ||= event.kind === "starting";
       if (event.kind === "warning") warn(context, event.message);
+      else if (event.kind === "copying") inform(context, sourceText(event.source));
       else if (request.stdin) cleanups.push(feedInput(context, { frames: stream, tty: request.tty }));
     });
     await Promise.allSettled([exited]);
@@ -103,13 +110,34 @@ async function runOneOff(context: Context, given: RunArguments): Promise<void> {
 }
 
 function requestOf(context: Context, { args, flags, ref }: RunArguments): Omit<RunRequest, "stream" | "cancel"> {
-  const { interactive: stdin = false, tty = false, user = "", withVolumes = false, workdir: dir = "" } = flags;
+  const { stdin, tty } = inputOf(context, flags);
+  const { user = "", withVolumes = false, workdir: dir = "" } = flags;
   // This also covers an empty entrypoint, after which the first argument is the program.
   const line = [...splitWords(flags.entrypoint ?? ""), ...args];
   if (flags.entrypoint !== undefined && line.length === 0) throw invalid("an empty --entrypoint needs a command");
   const command = flags.entrypoint === undefined ? { entrypoint: [], args } : { entrypoint: line, args: [] };
   const size = tty ? terminalSize(context) : undefined;
-  return { ...command, ref, env: variablesOf(flags, context.env), dir, user, tty, size, stdin, withVolumes };
+  const earlier = earlierOf(context, flags);
+  return { ...command, ref, env: variablesOf(flags, context.env), dir, user, tty, size, stdin, withVolumes, earlier };
+}
+
+/** As in `docker compose run`, a command with --at gets the input and the terminal without flags. */
+function inputOf(context: Context, { at, interactive, tty }: RunFlags): Pick<RunRequest, "stdin" | "tty"> {
+  if (at === undefined || (interactive ?? tty) !== undefined) return { stdin: interactive ?? false, tty: tty ?? false };
+  const isTerminal = context.stdin.isTTY === true;
+  const isConsole = isTerminal && context.stdout.isTTY === true;
+  // A dump that reads the terminal would be suspended in the background.
+  return { stdin: isConsole || !isTerminal, tty: isConsole };
+}
+
+function earlierOf(context: Context, { at, empty = [], withNetworks = false }: RunFlags): EarlierData | undefined {
+  if (at !== undefined) return { at: parseVolumeTime(at, context.now()), withNetworks, emptyPaths: empty };
+  if (withNetworks || empty.length > 0) throw invalid(`${withNetworks ? "--with-networks" : "--empty"} needs --at`);
+  return undefined;
+}
+
+function sourceText({ createdAtMs, id, kind, volume }: ScratchSource): string {
+  return `Using a throwaway copy of volume ${volume} as of ${printStateTime(createdAtMs)} (${kind} ${id}).`;
 }
 
 async function printOutput(context: Context, stream: ResumableStream): Promise<void> {

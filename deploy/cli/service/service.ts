@@ -162,6 +162,12 @@ export function addService(command: Command, context: Context, words?: readonly 
     .option("-u, --user <user>", 'Username or UID (format: "<name|uid>[:<group|gid>]")')
     .option("-w, --workdir <dir>", "Working directory inside the container")
     .option("--with-volumes", "Also mount the service's exclusive volumes, if no task uses them")
+    .option(
+      "--at <time>",
+      "Start the service on a throwaway copy of its data at this time (e.g. 10m), and run the command in it",
+    )
+    .option("--with-networks", "With --at, attach the service's networks instead of only loopback")
+    .option("--empty <path>", "With --at, replace the mount at this path with an empty directory", collect)
     .argument("<service>")
     .argument("[command...]")
     .action((ref: string, args: readonly string[], flags: RunFlags) => runInService(context, { ref, args, flags }));

@@ -87,7 +87,7 @@ export function statusScreen(status: ClusterStatus, { isFolded, name, nowMs }: S
       max: MAX.volumes,
       rank: (row) => (hasProblem("volume", row) ? 2 : Number(row.backedUpAtMs === 0)),
       rest: (rows) => `, ${rows.filter(({ backedUpAtMs }) => backedUpAtMs === 0).length} without a backup`,
-    }),
+    }) + conversionLines(volumes, isFolded),
     section({
       header: ["NODE", "STATE", "CPU", "MEMORY", "DISK"],
       rows: nodes,
@@ -126,6 +126,16 @@ function verdict(
     }),
   ];
   return lines.map((line) => `${sanitizeLine(line)}\n`).join("");
+}
+
+/** Having no snapshots is a choice, so it is no problem and takes one line. */
+function conversionLines(volumes: readonly VolumeStatus[], isFolded: boolean): string {
+  const commands = volumes.flatMap(({ convertCommand }) => convertCommand ?? []);
+  const more = isFolded && commands.length > 1 ? ` (1 of ${commands.length} plain volumes)` : "";
+  return commands
+    .slice(0, isFolded ? 1 : Infinity)
+    .map((command) => `To keep snapshots${more}: ${sanitizeLine(command)}\n`)
+    .join("");
 }
 
 function problemLines({ command, kind, reason, subject }: Problem): readonly string[] {

@@ -12,6 +12,7 @@ import { inspectObjects } from "../inspect.ts";
 import { type PruneOptions, FORMAT_HELP, collect, collectFilter, labelsOf } from "../options.ts";
 import { addBackupCommands } from "./backups/commands.ts";
 import { addHomeCommands } from "./cluster.ts";
+import { addConvertCommand } from "./convert.ts";
 import { addFailover } from "./failover.ts";
 import { addListCommand } from "./list.ts";
 import { addMoveCommand } from "./move.ts";
@@ -77,6 +78,7 @@ export function addVolume(command: Command, context: Context): void {
 
   addHomeCommands(command, context);
   addSnapshotsCommand(command, context);
+  addConvertCommand(command, context);
   addFailover(command, context);
   addBackupCommands(command, context);
   addMoveCommand(command, context);

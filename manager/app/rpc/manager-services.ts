@@ -39,7 +39,7 @@ interface Deps {
 
 /** @internal These may list a repository, pull an image or wait for every node, so callers allow them over a minute. */
 export const SLOW_CALLS: RegExp =
-  /backup|restore|recover|^((create|update|plan)Service|planDataRollback|checkCluster|listVolumeHistory|acceptRisk|networkDoctor|removeNetwork|startReboot)$/i;
+  /backup|restore|recover|^((create|update|plan|run)Service|planDataRollback|checkCluster|listVolumeHistory|acceptRisk|networkDoctor|removeNetwork|startReboot)$/i;
 
 export function managerServices({ leadership, log, peers, store }: Deps): ManagerServices {
   const onRoles = (listener: () => void): (() => void) =>

@@ -30,7 +30,7 @@ import { conversionsOf } from "../../mechanisms/volumes/conversion/requests.ts";
 import { growthsOf } from "../../mechanisms/volumes/replicas/growth.ts";
 import { Scope } from "../../lifecycle/users/scope/scope.ts";
 import { scopedStore } from "../../lifecycle/users/scope/scoped-view.ts";
-import { ownBackups } from "./backups.ts";
+import { accessOf, ownBackups } from "./backups.ts";
 import { confine } from "./confine.ts";
 import { checkWrites, guardedStore } from "./guard.ts";
 import { admitSchedules } from "./quotas/backups.ts";
@@ -38,6 +38,7 @@ import { type Labelled, Review, stackOf } from "./review.ts";
 import { checkNotFromDocker, deployOwnStack } from "./stack.ts";
 import { checkExec, logAccess, ownCapsules } from "./streams.ts";
 import { ownTrash } from "./trash.ts";
+import { checkTaskAccess } from "./changes.ts";
 import { ownVolumes } from "./volumes.ts";
 import { type RunDeps, runService } from "../../features/one-off/handlers.ts";
 import { operationHandlers } from "../../control/operations.ts";
@@ -116,7 +117,17 @@ export function deployerControl(
       const { id, spec } = service(request.ref);
       const before = { ...spec, dockerForm: undefined };
       const confineRun: RunDeps["confineRun"] = (job) => confine(job, { view, user, before }).spec;
-      return runService({ ...deps, confineRun }, { ...request, ref: id }, context);
+      // The job names no volume, so its own review would not cover the data that it gets.
+      if (request.earlier !== undefined) {
+        const review = new Review(view, user);
+        checkTaskAccess(review, spec);
+        review.finish(`read the earlier data of service ${spec.name}`);
+      }
+      return runService(
+        { ...deps, confineRun, backupAccess: accessOf(unguarded, user) },
+        { ...request, ref: id },
+        context,
+      );
     },
     async *watchRun(request, context) {
       const job = seen.services.get(request.ref);

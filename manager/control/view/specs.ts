@@ -37,7 +37,10 @@ export const taskSpec: Mask<Specs.TaskSpec> = maskOf<Specs.TaskSpec>()(["forceUp
   volumeRenewal: (id) => id,
   container: containerSpec,
   discovery: maskOf<Specs.Discovery>()(["links", "containerName"], {}),
-  oneOff: maskOf<Specs.OneOff>()(["serviceId", "serviceName", "serviceLabels", "stdin"], { claims: hiddenList }),
+  oneOff: maskOf<Specs.OneOff>()(["serviceId", "serviceName", "serviceLabels", "stdin"], {
+    claims: hiddenList,
+    scratch: () => undefined,
+  }),
   networkOf: maskOf<Specs.SharedNetwork>()(["service", "awaitsHealth"], {}),
   limits: resources,
   reservations: resources,

@@ -5,7 +5,7 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import type { RefRequest } from "../../../proto/gen/control.ts";
 import { Service } from "../../../proto/gen/objects.ts";
-import type { RunServiceRequest, RunServiceResponse, RunStatus } from "../../../proto/gen/one-off.ts";
+import type { EarlierData, RunServiceRequest, RunServiceResponse, RunStatus } from "../../../proto/gen/one-off.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { CredentialState } from "../../../proto/model/image/registry-credentials.ts";
@@ -21,11 +21,14 @@ import { checkAgainstCluster } from "../../lifecycle/services/prepare.ts";
 import { type ServiceDeps, findService } from "../../lifecycle/services/services.ts";
 import { validateServiceSpec } from "../../mechanisms/validation/service.ts";
 import { checkCopyChosen, runMounts } from "./mounts.ts";
-import { oneOffSpec } from "./spec.ts";
+import { type ScratchPlan, planScratch } from "./scratch/plan.ts";
+import { checkScratchRequest, scratchRun } from "./scratch/spec.ts";
+import type { PointDeps } from "../volume-backups/points/choose.ts";
+import { type DerivedRun, oneOffSpec } from "./spec.ts";
 import type { TermState } from "../../mechanisms/registration/term-state.ts";
 import { keepAlive } from "./keep-alive.ts";
 
-export interface RunDeps extends ServiceDeps {
+export interface RunDeps extends ServiceDeps, PointDeps {
   readonly clock: Clock;
   readonly termState: TermState;
   /** Adds the restrictions of the caller. */
@@ -36,17 +39,21 @@ const RUNS_PER_SERVICE_MAX = 32;
 /** A watch ends after this time, so that the client has to show that it is still there. */
 const WATCH_MS = 5_000;
 
-export function runService(
+export async function runService(
   deps: RunDeps,
   request: RunServiceRequest,
   context: CallContext,
 ): Promise<RunServiceResponse> {
+  const scratch = request.earlier && (await plannedScratch(deps, { request, earlier: request.earlier }, context));
   return deps.store.update((tx) => {
-    const service = findService(tx, request.ref);
-    checkRunnable(tx, service);
+    // The copies were chosen for the mounts that the service had then.
+    const service = scratch?.service ?? findService(tx, request.ref);
+    checkRunnable(tx, service, request);
     const jobId = newId(deps.random);
-    const mounts = runMounts(tx, service, request.withVolumes);
-    const derived = oneOffSpec(service, { ...mounts, jobId, request });
+    const { notes, spec: derived } =
+      scratch === undefined
+        ? plainRun(tx, service, { jobId, request })
+        : scratchRun(tx, service, { ...scratch, jobId, request });
     const spec = normalizeServiceSpec(deps.confineRun?.(derived) ?? derived);
     validateServiceSpec({ ...spec, task: { ...spec.task, oneOff: undefined } });
     checkAgainstCluster(tx, { id: jobId, spec });
@@ -59,18 +66,39 @@ export function runService(
     const copy = { serviceId: jobId, deploymentId: "", state: CredentialState.FAILED };
     for (const login of tx.registryCredentials.byService(service.id))
       tx.registryCredentials.create({ ...login, ...copy, id: newId(deps.random) });
-    return { jobId, serviceName: service.spec.name, notes: mounts.notes };
+    return { jobId, serviceName: service.spec.name, notes, sources: scratch?.plan.sources ?? [] };
   });
 }
 
-function checkRunnable(view: ReadTx, { id, spec }: NormalizedService): void {
+function plainRun(
+  view: ReadTx,
+  service: NormalizedService,
+  run: { readonly jobId: string; readonly request: RunServiceRequest },
+): DerivedRun {
+  const mounts = runMounts(view, service, run.request.withVolumes);
+  return { spec: oneOffSpec(service, { ...mounts, ...run }), notes: mounts.notes };
+}
+
+async function plannedScratch(
+  deps: RunDeps,
+  { earlier, request }: { readonly earlier: EarlierData; readonly request: RunServiceRequest },
+  { signal }: CallContext,
+): Promise<{ readonly earlier: EarlierData; readonly plan: ScratchPlan; readonly service: NormalizedService }> {
+  const view = deps.store.view();
+  const service = findService(view, request.ref);
+  checkRunnable(view, service, request);
+  checkScratchRequest(view, service, request);
+  return { earlier, service, plan: await planScratch(deps, { earlier, service }, signal) };
+}
+
+function checkRunnable(view: ReadTx, { id, spec }: NormalizedService, { earlier }: RunServiceRequest): void {
   const { networkOf, oneOff } = spec.task;
   if (oneOff !== undefined)
     throw preconditionError(`${spec.name} is itself a one-off command: use service ${oneOff.serviceName}`);
   const runs = view.services.byState("one-off").filter((job) => job.spec.task.oneOff?.serviceId === id);
   if (runs.length >= RUNS_PER_SERVICE_MAX)
     throw exhausted(`service ${spec.name} already has ${runs.length} one-off commands: wait until one has exited`);
-  if (networkOf === undefined) return;
+  if (networkOf === undefined || earlier !== undefined) return;
   if (!view.tasks.byService(liveServiceNamed(view, networkOf.service)?.id ?? "").some(isServing))
     throw preconditionError(
       `service ${spec.name} shares the network of ${networkOf.service}: start that service first`,

@@ -37,13 +37,7 @@ export interface RunMounts {
 /** Throws FailedPrecondition if a task writes to a mount that `withVolumes` adds. */
 export function runMounts(view: ReadTx, service: NormalizedService, withVolumes: boolean): RunMounts {
   const { spec } = service;
-  const slot = nextTaskOf(service, 1);
-  const sourceOf = (mount: Mount): string =>
-    // The slot of a global task is its node.
-    mountSourceForSlot(
-      isGlobal(spec) ? { ...mount, source: mount.source.replaceAll(".Task.Slot", ".Node.ID") } : mount,
-      slot,
-    );
+  const sourceOf = (mount: Mount): string => firstSlotSource(service, mount);
   const titleOf = (mount: Mount): string =>
     `${mount.type === Mount_Type.BIND ? "bind mount" : "volume"} ${sourceOf(mount) || mount.target}`;
   const exclusive = singleWriterMounts(spec).filter(({ source }) => !isSystemPath(source));
@@ -80,6 +74,12 @@ export function runMounts(view: ReadTx, service: NormalizedService, withVolumes:
       ),
     ),
   };
+}
+
+export function firstSlotSource(service: NormalizedService, mount: Mount): string {
+  // The slot of a global task is its node.
+  const source = isGlobal(service.spec) ? mount.source.replaceAll(".Task.Slot", ".Node.ID") : mount.source;
+  return mountSourceForSlot({ ...mount, source }, nextTaskOf(service, 1));
 }
 
 /** For `--with-volumes`. Throws FailedPrecondition if the job could write to any of several copies. */

@@ -27,6 +27,10 @@ interface Run extends RunMounts {
   readonly request: RunServiceRequest;
 }
 
+export interface DerivedRun extends Pick<RunMounts, "notes"> {
+  readonly spec: ServiceSpec;
+}
+
 /** A node that is down this briefly, as during an upgrade, keeps the command. */
 const NODE_DOWN_MS = 60_000;
 

@@ -2,7 +2,7 @@
 
 import { preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import { abortable } from "../../../proto/base/abort.ts";
-import type { ExecOpen, StreamFrame, StreamOpen, TerminalSize } from "../../../proto/gen/streams.ts";
+import type { StreamFrame, StreamOpen } from "../../../proto/gen/streams.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, taskStateName } from "../../../proto/model/task/state.ts";
@@ -12,9 +12,8 @@ import { taskName } from "../../../proto/model/task/name.ts";
 import { awaitsPorts } from "../../../proto/model/routes/closed-ports.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import { findTask } from "../../lifecycle/services/tasks.ts";
-import { checkCommand } from "../../mechanisms/validation/arguments.ts";
-import { checkDirectory, checkEnv, checkUser } from "../../mechanisms/validation/container.ts";
-import { checkList, checkNumber, fieldError } from "../../mechanisms/validation/fields.ts";
+import { checkExec, checkSize } from "../../mechanisms/validation/exec.ts";
+import { fieldError } from "../../mechanisms/validation/fields.ts";
 import type { TaskStreams } from "../../mechanisms/calls/query-nodes.ts";
 
 export interface ExecDeps {
@@ -23,8 +22,6 @@ export interface ExecDeps {
   /** Throws if the caller may not enter the task. */
   readonly admitExec?: (task: NormalizedTask, open: StreamOpen) => void;
 }
-
-const ENV_MAX = 1_024;
 
 /** The first frame opens the session. Frames then flow both ways until the agent sends an exit or error frame. */
 export async function* exec(
@@ -104,20 +101,6 @@ function checkOpen(open: StreamOpen): StreamOpen {
     case undefined:
       throw fieldError("open", "the first frame must specify exec or attach");
   }
-}
-
-function checkExec(open: ExecOpen): void {
-  if (open.args.length === 0) throw fieldError("exec.args", "exec needs a command");
-  checkCommand({ path: "exec.args", value: open.args });
-  checkList({ path: "exec.env", value: open.env }, ENV_MAX, checkEnv);
-  checkDirectory({ path: "exec.dir", value: open.dir });
-  checkUser({ path: "exec.user", value: open.user });
-  if (open.size !== undefined) checkSize(open.size);
-}
-
-function checkSize({ columns, rows }: TerminalSize): void {
-  checkNumber({ path: "size.columns", value: columns }, { min: 0, max: 65_535 });
-  checkNumber({ path: "size.rows", value: rows }, { min: 0, max: 65_535 });
 }
 
 /** After the first frame, a client may send only input and the frames that control it. */

@@ -7,6 +7,7 @@ export const VOLUMES: WarningTable = {
     "data-in-volume": "It says where the data is kept.",
     "drain-keeps-task": "The task keeps running with its data, and the drain says that the node is not empty.",
     "one-off-mount": "A write fails instead of reaching a second copy or disturbing the only writer.",
+    "scratch-mount": "It names what a throwaway copy lacks. A volume that holds data is never replaced unasked.",
     "start-first-overridden": "Stopping the old task first costs a short pause, and never data.",
     "volume-conversion": "The pause is short, and the old copy stays until the task is healthy.",
     "volume-keeps-size": "No data is cut off, and a full volume fails writes with an error.",

@@ -15,7 +15,7 @@ export interface Room {
 
 /** More than the share at which a volume counts as nearly full, so snapshots never raise that alert. */
 const RESERVE_SHARE = 0.15;
-const ROOMY_SHARE = 0.35;
+export const ROOMY_SHARE = 0.35;
 /** Data that is still in the page cache, or not yet committed. statfs(2) counts neither. */
 const PENDING_COUNTERS = ["bytes_may_use", "bytes_reserved"];
 

@@ -4,6 +4,7 @@ import { childSignal } from "../../../../proto/base/abort.ts";
 import { type ErrorCode, SwarmError, isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
 import type { RunServiceRequest, RunStatus } from "../../../../proto/gen/one-off.ts";
+import type { ScratchSource } from "../../../../proto/gen/scratch-runs.ts";
 import type { StreamFrame, TerminalSize } from "../../../../proto/gen/streams.ts";
 import { type NormalizedTask, normalizeTask } from "../../../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
@@ -28,17 +29,22 @@ const outageError = lostContact("the command's result is unknown, and its task w
 export async function runCommand(
   client: OperationClient,
   request: RunRequest,
-  onProgress: OnProgress<{ readonly kind: "starting" }>,
+  onProgress: OnProgress<{ readonly kind: "starting" } | { readonly kind: "copying"; readonly source: ScratchSource }>,
 ): Promise<number> {
   using running = childSignal(AbortSignal.any([client.signal, request.cancel]));
   const waiter = { ...client, signal: running.signal };
   const control = await client.control();
-  const { jobId, notes } = await control.runService(request, { signal: running.signal });
+  const { jobId, notes, sources } = await control.runService(request, { signal: running.signal });
   try {
+    // A manager that drops the field would have created a task with the real volumes. It starts only once connected.
+    if (request.earlier !== undefined && sources.length === 0)
+      throw preconditionError("the managers do not support service run --at: upgrade them");
+    for (const source of sources) onProgress({ kind: "copying", source });
     reportLabeled(onProgress, notes);
     const { id } = await watchTask(waiter, jobId, checkStarting);
     onProgress({ kind: "starting" });
     const exited = connect(waiter, id, request).catch((error: unknown) => {
+      if (isSwarmError(error, "OutOfSequence") && request.earlier !== undefined) throw copyLost();
       // Without input, the command can still finish its work.
       if (!isSwarmError(error, "OutOfSequence") || request.stdin) throw error;
       reportLabeled(onProgress, [asWarning("connection-failed", `${error.message}; waiting for the command to exit`)]);
@@ -52,6 +58,10 @@ export async function runCommand(
       .removeService({ ref: jobId }, { signal: client.signal, timeoutMs: REMOVE_MS_MAX })
       .catch(() => undefined);
   }
+}
+
+function copyLost(): SwarmError {
+  return preconditionError("the command was stopped, because its node's daemon restarted and deleted the copy");
 }
 
 /** The job is kept only while it is watched. */

@@ -15,6 +15,9 @@ import { type SummaryStatus, backupSummaries } from "../../../../proto/model/vol
 import { currentAmong } from "../../../../proto/model/volume/current.ts";
 import { protectionState } from "../../../../proto/model/volume/protection.ts";
 import { replicaAgeMs } from "../../../../proto/model/volume/replica-health.ts";
+import { VOLUME_CONVERSION } from "../../../../proto/model/features.ts";
+import { levelOfVersion } from "../../../../proto/model/levels.ts";
+import { convertibleMountOf } from "../plain-volumes.ts";
 import { latestDeployments } from "../snapshot.ts";
 import { type Evidence, lastingServices, stackOf } from "./service-problems.ts";
 import { volumeStacks } from "./volume-problems.ts";
@@ -50,6 +53,8 @@ export interface VolumeStatus {
   readonly backup: SummaryStatus;
   /** 0 if it has no backup. */
   readonly backedUpAtMs: number;
+  /** For a plain volume that can be converted: the command after which it keeps snapshots. */
+  readonly convertCommand?: string;
 }
 
 export interface NodeRoom {
@@ -115,12 +120,30 @@ export function volumeRows({ nowMs, snapshot }: Evidence): readonly VolumeStatus
   const copies = [...snapshot.volumes.values()];
   const records = { copies, states: [...snapshot.backupStates.values()], tests: [...snapshot.restoreTests.values()] };
   const [copiesOf, stacks] = [Map.groupBy(copies, ({ name }) => name), volumeStacks(snapshot)];
+  const services = new Map(lastingServices(snapshot).map((service) => [service.spec.name, service]));
+  const isConvertible = (own: readonly VolumeCopy[]): boolean =>
+    currentAmong(own).some(
+      (copy) =>
+        isPlainOnCapableNode(copy, snapshot.nodes.get(copy.nodeId)) &&
+        copy.homeOf.flatMap((name) => services.get(name) ?? []).some((each) => convertibleMountOf(each, copy.name)),
+    );
   return backupSummaries(records, nowMs).flatMap(({ backedUpAtMs, status: backup, volume: name }) => {
     const own = copiesOf.get(name);
     if (own === undefined) return [];
     const nodes = currentAmong(own).map(({ hostname }) => hostname);
-    return { name, stacks: stacks.get(name) ?? [], nodes, protection: protectionOf(own, nowMs), backup, backedUpAtMs };
+    const row = { name, stacks: stacks.get(name) ?? [], nodes, protection: protectionOf(own, nowMs) };
+    const convertCommand = isConvertible(own) ? `tsswarm volume convert ${name}` : undefined;
+    return { ...row, backup, backedUpAtMs, ...(convertCommand && { convertCommand }) };
   });
+}
+
+/** A project's directory is left out, because it mostly holds configuration. */
+function isPlainOnCapableNode(copy: VolumeCopy, node: NormalizedNode | undefined): boolean {
+  if ((copy.disk?.capacityBytes ?? 0) > 0 || copy.directory !== undefined || copy.missing || !copy.reported)
+    return false;
+  const { btrfs = false, rsync = false } = node?.description.volumeSupport ?? {};
+  const isActive = node !== undefined && !isDown(node) && node.spec.availability === NodeSpec_Availability.ACTIVE;
+  return btrfs && rsync && isActive && levelOfVersion(node.description.engineVersion) >= VOLUME_CONVERSION.level;
 }
 
 function protectionOf(copies: readonly VolumeCopy[], nowMs: number): VolumeStatus["protection"] {

@@ -27,6 +27,13 @@ export interface Demand extends Pick<SizedOptions, "capacityBytes" | "replicas">
 }
 
 export function demandsOf(view: ReadTx, spec: NormalizedServiceSpec): readonly Demand[] {
+  const scratch = (spec.task.oneOff?.scratch?.copies ?? []).map(({ sizeBytes, stagedId }) => {
+    return { name: `${spec.name}/${stagedId}`, capacityBytes: sizeBytes, replicas: 1, nodeIds: [], count: 1 };
+  });
+  return [...scratch, ...mountDemandsOf(view, spec)];
+}
+
+function mountDemandsOf(view: ReadTx, spec: NormalizedServiceSpec): readonly Demand[] {
   return spec.task.container.mounts.flatMap((mount) => {
     const options = sizedOptionsOf(mount);
     if (options === undefined) return [];

@@ -41,7 +41,7 @@ const UNRELATED = lines(`
   container attach, container commit, container cp, container create, container export, container kill, container pause,
   container prune, container rename, container restart, container rm, container run, container start, container stop,
   container unpause, container update, container wait,
-  volume create, volume inspect, volume rm, volume prune, volume use, volume forget, volume snapshots, volume failover,
+  volume convert, volume create, volume inspect, volume rm, volume prune, volume use, volume forget, volume snapshots, volume failover,
   volume unfence, volume restore, volume move, volume cancel, volume destination *`);
 
 /** These need a Docker Swarm. test/migrate has one. */

@@ -58,6 +58,7 @@ const REQUESTS: Record<string, Call[]> = {
   "--anonymous-volumes": service({ anonymousVolumes: "keep" }),
   "x-tsswarm.scrub": service({ scrub: { command: ["true"] } }),
   "--data-from": [["deployStack", { options: { dataFrom: { stack: "production" } } }]],
+  "service run --at": [["runService", { earlier: {} }]],
   "--renew-anon-volumes": [
     ...service({ task: { volumeRenewal: "past" } }),
     ["deployStack", { part: { services: [{ spec: ServiceSpec.create({ task: {} }), renewsVolumes: true }] } }],
