@@ -24,9 +24,11 @@ const onDisk = (): readonly string[] =>
 
 for (const [name, options] of Object.entries({ plain: "", sized: ",volume-opt=size=128M,volume-opt=replicas=2" }))
   test(`a ${name} volume returns from the trash, also after its name was taken`, async () => {
-    const create = async (): Promise<void> => {
+    const create = async (paused = "m1"): Promise<void> => {
+      await run(`node update --availability pause ${paused}`);
       await lab.create(name, ...QUICK, "--mount", `source=${name},target=/data${options}`, "tsswarm/demo:1");
       await running(lab, name);
+      await run(`node update --availability active ${paused}`);
     };
     const remove = async (): Promise<void> => {
       await run(`service rm ${name}`);
@@ -35,21 +37,27 @@ for (const [name, options] of Object.entries({ plain: "", sized: ",volume-opt=si
     };
     await create();
     await sh(name, "echo first > /data/rows");
-    if (options !== "")
-      await eventually(async () => / replica/.test(await run("volume ls --cluster")) || undefined, "a replica exists");
+    if (options !== "") await eventually(async () => / replica/.test(await run("volume ls --cluster")) || undefined);
     await remove();
     assert.match(await run(`trash restore ${name}`), /^Restored volume/m);
-    await eventually(async () => (await listed()) === "" || undefined, "the trash is empty");
+    await eventually(async () => (await listed()) === "" || undefined);
     await create();
     assert.equal((await sh(name, "cat /data/rows")).trim(), "first");
 
     await remove();
-    await create();
+    await create("w1");
     await sh(name, "echo second > /data/rows");
     const advice = /"tsswarm (volume restore [^"]+)"/.exec(await run(`trash restore ${name}`, 1))?.[1] ?? "";
     await run(advice);
     assert.equal((await sh(name, "cat /data/rows")).trim(), "first");
-    assert.match(await run("trash ls"), new RegExp(`${name} +replaced .* root.* in 3 days`));
+    // What it displaced on the other node can return in the same way.
+    const displaced = async (): Promise<string | undefined> => {
+      const rows = await run("trash ls --filter node=m1 --format {{.ID}}:{{.Expires}}");
+      return /^(\w+):in 3 days$/m.exec(rows)?.[1];
+    };
+    await run(`volume restore ${name} --trash ${await eventually(displaced)} --overwrite --stop`);
+    assert.equal((await sh(name, "cat /data/rows")).trim(), "second");
+    await eventually(async () => / root.* w1$/m.test(await run("trash ls")) || undefined);
 
     assert.match(await run("trash purge --all", 1), /This deletes for good:.*add --yes/s);
     assert.notDeepEqual(onDisk(), []);

@@ -7,13 +7,14 @@ import { requirePermission } from "../../../proto/model/users/calls.ts";
 import { needsOfUser } from "../../../proto/model/users/needs.ts";
 import { denied, ownsStack, requireStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { isFromTrash } from "../../../proto/model/volume/restore-source.ts";
 import { shortBackupId } from "../../../proto/model/volume/backup-health.ts";
 import { backupHandlers } from "../../features/volume-backups/handlers.ts";
 import type { BackupAccess, BackupDeps } from "../../features/volume-backups/types.ts";
 import type { ClusterControl } from "../../mechanisms/calls/cluster-control.ts";
 import { liveServiceNamed } from "../../persistence/store/lookups.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
-import { abandonedCopy, jobOf } from "../../mechanisms/volumes/backups/restores.ts";
+import { abandonedCopy, isLost, jobOf } from "../../mechanisms/volumes/backups/restores.ts";
 import { isByDeployer } from "../../mechanisms/volumes/backups/series.ts";
 import { currentCopies } from "../../mechanisms/volumes/backups/source.ts";
 import { hostOf } from "../../mechanisms/volumes/copies.ts";
@@ -117,9 +118,12 @@ export function accessOf(deps: BackupDeps, user: NormalizedUser): BackupAccess {
           `may not restore volume ${volume}, which service ${other} uses: that requires the admin role`,
         );
       // A restore onto another node gives up the current copy. Only the restore's own node checks labels, so nobody
-      // would check that this copy is the user's.
+      // would check that this copy is the user's. A volume in the trash has no choice of node, so the reports decide.
       const abandoned = abandonedCopy(view, restore);
-      if (abandoned !== undefined)
+      const isSwap =
+        isFromTrash(restore) &&
+        currentCopies(view, volume).every((copy) => copy.stack === stack && !isLost(view, copy.nodeId));
+      if (abandoned !== undefined && !isSwap)
         throw denied(
           user,
           `may not restore volume ${volume} away from ${hostOf(view, abandoned)}, which has its data: that requires the admin role`,

@@ -10,8 +10,7 @@ import type { Repositories, StoredBackup } from "../../../proto/model/volume/rep
 import type { Store } from "../../persistence/store/store.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 import type { ImageSources } from "../../mechanisms/dispatcher/images/sources.ts";
-import type { NewRestore } from "../../mechanisms/volumes/backups/begin-restore.ts";
-import type { Replacement } from "../../mechanisms/volumes/backups/restores.ts";
+import type { AuthorizedRestore, NewRestore } from "../../mechanisms/volumes/backups/begin-restore.ts";
 import type { TestPlan } from "../../mechanisms/volumes/restore-tests/plan.ts";
 import type { TermState } from "../../mechanisms/registration/term-state.ts";
 
@@ -51,5 +50,5 @@ export interface BackupAccess {
    * Throws PermissionDenied unless the restored volume, and every service that would use it, is of the backup's stack,
    * and no data on another node is given up.
    */
-  readonly requireRestore: (view: ReadTx, restore: Replacement & { readonly stack: string }) => void;
+  readonly requireRestore: (view: ReadTx, restore: AuthorizedRestore) => void;
 }

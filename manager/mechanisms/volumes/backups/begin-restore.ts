@@ -31,6 +31,8 @@ import { restoredLabels } from "../../../../proto/model/volume/directory.ts";
 /** Includes those that ended in the last hour. */
 const RESTORES_MAX = 1_000;
 
+export type AuthorizedRestore = Replacement & Pick<VolumeRestore, "source"> & { readonly stack: string };
+
 export interface NewRestore {
   readonly backup: ListedBackup;
   /** Project files to restore instead. `backup` then names only the volume and its stack. */
@@ -62,7 +64,7 @@ export interface NewRestore {
   readonly stop?: boolean;
   readonly groupId?: string;
   /** For a deployer: throws unless the restore is allowed. The node then also checks the volume's stack. */
-  readonly authorize?: ((view: ReadTx, restore: Replacement & { readonly stack: string }) => void) | undefined;
+  readonly authorize?: ((view: ReadTx, restore: AuthorizedRestore) => void) | undefined;
 }
 
 export interface BegunRestore {
@@ -99,7 +101,7 @@ export function beginVolumeRestore(tx: WriteTx, request: NewRestore): BegunResto
     });
   const tasks = tasksInTheWay(tx, { volume, services, nodeId: node.id });
   const users = [...services, ...tasks.map(({ serviceName }) => serviceName)];
-  authorize?.(tx, { volume, services: users, nodeId: node.id, stack: backup.stack });
+  authorize?.(tx, { volume, services: users, nodeId: node.id, stack: backup.stack, source });
   const replaced = copyOn(tx, node, volume);
   if (overwrite && replaced.hasData) checkTrashRoom(tx, replaced.stack ?? "");
   if (overwrite && authorize !== undefined) requireTrash(tx, replaced);

@@ -3,7 +3,6 @@
 
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
-import { Remover } from "../../../../proto/gen/trashed-volumes.ts";
 import type { ActivateWork } from "../../../../proto/gen/volume-jobs.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import type { NormalizedVolumeRestore } from "../../../../proto/model/volume/objects.ts";
@@ -17,6 +16,7 @@ import { whyBlocked } from "../epochs/blocked.ts";
 import { activationErrorOf } from "../epochs/jobs.ts";
 import { WITHDRAWN } from "../epochs/withdraw.ts";
 import { createJob, hasFailed, hasSucceeded } from "../jobs.ts";
+import { displacedCopies, markDisplaced, removerOf } from "./restore-displaced.ts";
 import { reservationFailure } from "./restore-reservations.ts";
 import { type VolumeRestoreStep, abandonedCopy, isLost, jobOf } from "./restores.ts";
 
@@ -61,7 +61,9 @@ export function install(tx: WriteTx, installation: Installation): VolumeRestoreS
     // Until the node reports the copy, the next command would find the volume busy.
     const reportedAtMs = stalls.deadline({ fromMs: phaseAtMs, limitMs: REPORT_MS });
     if (copy.disk?.epoch !== epoch && !isLost(tx, nodeId) && now < reportedAtMs) return reportedAtMs;
+    const displaced = displacedCopies(tx, restore);
     activateCopy(tx, copy, { stagedId: id, services, now, assigned: work, author: restore.author });
+    markDisplaced(tx, restore, displaced);
     return { error: "" };
   }
   if (error !== "" && work.stagedId !== WITHDRAWN) {
@@ -78,8 +80,8 @@ export function install(tx: WriteTx, installation: Installation): VolumeRestoreS
 }
 
 function assign(tx: WriteTx, { newId, restore }: Installation, value: ActivateWork): void {
-  const { author = "", byDeployer: isDeployer = false, id: ownerId, nodeId, volume } = restore;
-  const remover = Remover.create({ author, isDeployer });
+  const { id: ownerId, nodeId, volume } = restore;
+  const remover = removerOf(restore);
   createJob(tx, { id: newId(), ownerId, volume, nodeId, remover, work: { $case: "activate", value } });
 }
 

@@ -13,6 +13,7 @@ import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { copyOn } from "../copies.ts";
 import { activationWrites } from "../epochs/activate.ts";
 import { WITHDRAWN, withdrawActivation } from "../epochs/withdraw.ts";
+import { displacedCopies } from "./restore-displaced.ts";
 import { checkDownload } from "./restore-download.ts";
 import { type Installation, beginInstall, install } from "./restore-install.ts";
 import { reserve, unreservedNodes } from "./restore-reservations.ts";
@@ -100,6 +101,7 @@ function writesOf(tx: WriteTx, restore: NormalizedVolumeRestore, now: UnixMs): r
     ...failedInGroups(tx, volume),
     ...tx.volumeJobs.byOwner(id),
     ...unreservedNodes(tx, restore),
+    ...displacedCopies(tx, restore),
     ...activation,
   ];
 }
