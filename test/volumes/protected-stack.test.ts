@@ -37,6 +37,7 @@ test("overwriting the data of a protected stack needs its name", async () => {
   assert.match(await ci("stack ls"), /PROTECTED\nshop +1 +yes/);
   await ci("volume backup shop_data");
   await needsName("volume restore shop_data --overwrite --stop");
+  await needsName("volume restore shop_data --at 0s");
   await needsName("up -V --yes");
   writeFileSync(`${APP}/files/a`, "2");
   await needsName("up --replace ./files --yes");

@@ -21,7 +21,7 @@ type Entry = Omit<AuditedChange, "atMs" | "changeId">;
 /** Event types that follow from another change, or that have entries of their own. */
 const CONSEQUENCES: ReadonlySet<string> = new Set([
   ...["revision", "version", "update", "step", "task", "attachment", "volume_job", "delivery", "alert"],
-  ...["expiry", "protection", "maintenance", "image_check"],
+  ...["expiry", "maintenance", "image_check"],
 ]);
 
 /**

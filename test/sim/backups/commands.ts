@@ -12,6 +12,8 @@ import { DESTINATION, LOST_VOLUME, SERVICES, scheduleOf } from "./initial-state.
 import type { BackupWorld } from "./world.ts";
 import { backupsItems } from "../../../manager/mechanisms/trash/backups.ts";
 import { RestoreTrashRequest } from "../../../proto/gen/trash-control.ts";
+import { recoveryOf } from "../../../proto/model/recovery.ts";
+import { FELL_SILENT } from "../../../manager/mechanisms/volumes/backups/restore-install.ts";
 
 const VOLUMES = ["data", "slot-2", "slot-1"];
 /** From then on the last volume keeps its data, so that retention runs beside its earlier series. */
@@ -35,6 +37,9 @@ export class BackupCommands {
   async run(leader: Leader): Promise<void> {
     const { control } = leader;
     const { scheduler, situations, trace } = this.#world;
+    // A recovery does not repeat a restore whose node went down during the installation and came back.
+    if (recoveryOf(leader.view)?.volumes.some(({ message }) => message.endsWith(FELL_SILENT)) === true)
+      await control.resumeRecovery({ skip: [] }, LOCAL);
     const changing = scheduler.nowMs < STEADY_FROM_MS ? VOLUMES : VOLUMES.slice(0, -1);
     const what = this.#pick([
       "backup",

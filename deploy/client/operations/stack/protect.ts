@@ -1,6 +1,5 @@
 // Protects a stack, or ends its protection.
 
-import { retry } from "../../follow.ts";
 import type { OperationClient } from "../../operation.ts";
 
 /** Protecting a stack also removes its expiry. Throws NotFound. */
@@ -9,7 +8,5 @@ export async function setStackProtection(
   { isProtected, name }: { readonly name: string; readonly isProtected: boolean },
 ): Promise<void> {
   const control = await client.control();
-  await retry(client, () => control.setStackProtection({ stack: name, isProtected }, { signal: client.signal }), {
-    isFirstCall: true,
-  });
+  await control.setStackProtection({ stack: name, isProtected }, { signal: client.signal });
 }

@@ -3,10 +3,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FileKind } from "../../../../../../proto/gen/files.ts";
-import { StackSpec } from "../../../../../../proto/gen/stacks.ts";
-import { hasEnded } from "../../../../../../proto/model/service/stack.ts";
+import { Deployment, StackSpec } from "../../../../../../proto/gen/stacks.ts";
+import { hasEnded, withMeta } from "../../../../../../proto/model/service/stack.ts";
 import { LOCAL } from "../../../../../support/clusters/network-control.ts";
 import { Bench, service } from "./support/bench.ts";
+import { protectingStore } from "../../../../../../manager/control/deployer/protection.ts";
+import { addToTrash } from "../../../../../../manager/mechanisms/trash/items.ts";
 
 const NEEDS_NAME = { code: "FailedPrecondition", reason: { code: "stack-protected", fields: { stack: "shop" } } };
 const SHOP = { stack: "shop", requestId: "" };
@@ -18,7 +20,7 @@ function stackOf(names: readonly string[], isProtected?: true): StackSpec {
 
 async function deploy(bench: Bench, ...request: Parameters<Bench["submit"]>): Promise<void> {
   await bench.submit(...request);
-  bench.until(() => bench.fake.view.deployments.all().every(({ state }) => hasEnded({ state })));
+  bench.until(() => bench.fake.view.deployments.all().every(hasEnded));
 }
 
 test("every removal needs the name, and changes nothing without it", async () => {
@@ -43,6 +45,36 @@ test("every removal needs the name, and changes nothing without it", async () =>
   await bench.ci.setStackProtection({ stack: "shop", isProtected: false }, LOCAL);
   bench.typedNames = [];
   await bench.ci.removeStack(SHOP, LOCAL);
+});
+
+test("a deploy needs the name to fill a volume that has data, but not an empty one", async () => {
+  const bench = await Bench.open();
+  await deploy(bench, stackOf(["web"], true));
+  const fill = (overwrites: boolean): Promise<unknown> => {
+    const deployment = Deployment.fromPartial({ id: "d1", stack: "shop", fill: { volumes: [{ overwrites }] } });
+    return protectingStore(bench.fake.store, []).update((tx) => tx.deployments.create(withMeta(deployment)));
+  };
+  await assert.rejects(fill(true), NEEDS_NAME);
+  await fill(false);
+});
+
+test("the protection lasts while the trash has something of the stack", async () => {
+  const bench = await Bench.open();
+  const { fake } = bench;
+  await deploy(bench, stackOf(["web"], true));
+  fake.commit((tx) => addToTrash(tx, { id: "t1", name: "shop_data", stack: "shop", content: undefined }));
+  await bench.control.removeStack(SHOP, LOCAL);
+  bench.until(() => fake.view.deployments.all().every(hasEnded));
+  const countAfterAnHour = (): number => {
+    for (const ms of [0, 3_600_000]) {
+      fake.nowMs += ms;
+      fake.settle();
+    }
+    return fake.view.stackProtections.count();
+  };
+  assert.equal(countAfterAnHour(), 1);
+  fake.commit((tx) => tx.trashItems.all().map(({ id }) => tx.trashItems.remove(id)));
+  assert.equal(countAfterAnHour(), 0);
 });
 
 test("a protected stack never expires, and a preview ignores the key", async () => {
