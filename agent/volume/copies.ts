@@ -184,7 +184,9 @@ export class LocalCopies implements VolumeCopies {
           const install = (source: StoredVolume): Promise<void> =>
             this.#install(staged, { copy, source, work }, signal);
           if (staged.trashEntryId !== undefined)
-            return this.#catalog.trash.restore({ id: staged.trashEntryId, to: this.#catalog.path(name) }, install);
+            return this.#catalog.trash.restore({ id: staged.trashEntryId, to: this.#catalog.path(name) }, (entry) =>
+              install(entry.snapshot === undefined ? entry : staged),
+            );
           return staged.inPlace === true ? this.#activateInPlace(name, copy, signal) : install(staged);
         });
       await this.#finish(this.find(name), "open");

@@ -26,6 +26,7 @@ export async function growVolume(
     return;
   }
   await save(withSize(record, toBytes));
+  pool.capacityBytes = toBytes;
 }
 
 /** An interrupted growth counts if the file system has grown, and is undone otherwise. Returns the record to save. */

@@ -182,9 +182,13 @@ export class Pool {
     return this.#resizing.run(() => trimImage(this.dir, growth, signal), signal);
   }
 
-  async shrink(sizeBytes: number, signal: AbortSignal): Promise<void> {
-    await this.#resizing.run(() => shrinkImage(this.dir, sizeBytes, signal), signal);
-    this.#wantedBytes = sizeBytes;
+  /** `isStillDue` is checked once no growth is running, so that it cannot undo one. */
+  async shrink(sizeBytes: number, signal: AbortSignal, isStillDue: () => boolean = () => true): Promise<void> {
+    await this.#resizing.run(async () => {
+      if (!isStillDue()) return;
+      await shrinkImage(this.dir, sizeBytes, signal);
+      this.#wantedBytes = sizeBytes;
+    }, signal);
   }
 
   snapshots(): Promise<readonly Snapshot[]> {

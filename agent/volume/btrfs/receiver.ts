@@ -82,9 +82,15 @@ export async function dropSuperseded(
   }, signal);
 }
 
-/** Returns the room that a transfer borrowed to the host, once the data fits without it. */
-export async function returnRoom(pool: Pool, capacityBytes: number, signal: AbortSignal): Promise<void> {
-  const sizeBytes = Math.max(capacityBytes + pool.lentBytes, RESIZED_BYTES_MIN);
+/** Returns the room that a transfer or a restore borrowed to the host, once the data fits without it. */
+export async function returnRoom(
+  pool: Pool,
+  capacityBytes: number,
+  signal: AbortSignal,
+  hasSameSize: () => boolean = () => true,
+): Promise<void> {
+  const { lentBytes } = pool;
+  const sizeBytes = Math.max(capacityBytes + lentBytes, RESIZED_BYTES_MIN);
   if ((await imageBytes(pool.dir)) <= sizeBytes || cramped.has(pool)) return;
   await pool.sync(signal);
   if ((await spaceOf(pool.dir)).usedBytes > sizeBytes * SHRINK_BELOW_SHARE) return;
@@ -93,7 +99,7 @@ export async function returnRoom(pool: Pool, capacityBytes: number, signal: Abor
   // An attempt moves data, and fails while the chunks do not fit, so the gaps between attempts double.
   if (!Number.isInteger(Math.log2(round))) return;
   try {
-    await pool.shrink(sizeBytes, signal);
+    await pool.shrink(sizeBytes, signal, () => pool.lentBytes <= lentBytes && hasSameSize());
     shrinkableRounds.delete(pool);
   } catch (error) {
     if (!isDiskFull(error)) throw error;

@@ -2,12 +2,15 @@
 // does not say is in that name, so one rename adds an entry atomically and needs no free space.
 
 import { join } from "node:path";
+import { readJsonFile } from "../../../proto/base/json-file.ts";
 import { Remover } from "../../../proto/gen/trashed-volumes.ts";
 import { readVolume } from "../record.ts";
 import type { StoredVolume } from "../types.ts";
 
 /** A restore rewrites volume.json before the directory leaves the trash, so it first links the record to this name. */
 export const ORIGINAL_RECORD = "trashed.json";
+/** Only in an entry whose data is a snapshot (replaced.ts). */
+export const SNAPSHOT_FILE = "snapshot.json";
 const NAME = /^([0-9a-z]{25})\.(\d+)\.(removed|replaced)\.([\w-]*)$/;
 /** A file name has at most 255 bytes. */
 const AUTHOR_BYTES_MAX = 100;
@@ -18,10 +21,17 @@ export interface Disposal {
   readonly remover?: Remover | undefined;
 }
 
+export interface ReplacedSnapshot {
+  readonly id: string;
+  /** The most space that it holds. */
+  readonly sizeBytes: number;
+}
+
 export interface Trashed extends Disposal, StoredVolume {
   readonly id: string;
   /** By this node's clock. */
   readonly removedAtMs: number;
+  readonly snapshot?: ReplacedSnapshot | undefined;
 }
 
 export function entryName({ cause, id, removedAtMs, remover }: Omit<Trashed, "path" | "record">): string {
@@ -43,5 +53,14 @@ export async function readEntry(dir: string, name: string): Promise<Trashed | un
   const record = original === "damaged" ? await readVolume(path) : original;
   if (record === "damaged") return undefined;
   const remover = encoded === "" ? undefined : Remover.decode(Buffer.from(encoded, "base64url"));
-  return { id, removedAtMs: Number(time), cause: cause as Disposal["cause"], remover, path, record };
+  const snapshot = await readJsonFile<ReplacedSnapshot>(join(path, SNAPSHOT_FILE));
+  return {
+    ...(snapshot && { snapshot }),
+    id,
+    removedAtMs: Number(time),
+    cause: cause as Disposal["cause"],
+    remover,
+    path,
+    record,
+  };
 }

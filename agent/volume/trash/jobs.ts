@@ -8,28 +8,42 @@ import type { LocalVolumes } from "../local.ts";
 import { checkStack } from "../request.ts";
 import type { JobHandler } from "../types.ts";
 
-export function purgeHandler({ trash }: Pick<LocalVolumes, "trash">): JobHandler {
+export function purgeHandler(volumes: Pick<LocalVolumes, "sized" | "trash">): JobHandler {
   return {
     async run({ job: { work }, signal }) {
       assert(work?.$case === "purge", "the job is a purge");
-      await trash.purge(work.value.entryId, signal);
+      const { entryId } = work.value;
+      const entry = volumes.trash.list().find(({ id }) => id === entryId);
+      await volumes.trash.purge(entryId, signal);
+      if (entry?.snapshot !== undefined)
+        await (await import("../btrfs/in-place/tidy.ts")).tidyVolume(await volumes.sized(), entry.record.name, signal);
       return {};
     },
   };
 }
 
-export function trashRestoreHandler({ copies, staging, trash }: LocalVolumes): JobHandler {
+export function trashRestoreHandler(volumes: LocalVolumes): JobHandler {
+  const { copies, staging, trash } = volumes;
   return {
-    async run({ job, signal }) {
+    async run(run) {
+      const { job, signal } = run;
       const work = job.work?.$case === "restore" ? job.work.value : undefined;
       const source = work?.source?.data;
       assert(work !== undefined && source?.$case === "trashEntryId", "the job restores an entry of the trash");
       // After a restart, the leader may already be activating it.
       if (await staging.isComplete(work.stagedId)) return {};
-      const { id, record } = trash.find(source.value);
+      const entry = trash.find(source.value);
+      const { id, record } = entry;
       const existing = await copies.locked(job.volume, ({ volume }) => Promise.resolve(volume), signal);
       if (work.stack !== "") for (const each of [record, existing?.record ?? record]) checkStack(each, work.stack);
       await copies.checkReplaceable(job.volume, { lineage: "", overwrite: work.overwrite });
+      if (entry.snapshot !== undefined) {
+        const { fillFromTrash } = await import("../btrfs/history/restore.ts");
+        const snapshot = { volume: record.name, id: entry.snapshot.id };
+        const { result } = await fillFromTrash({ sized: await volumes.sized(), run, work, snapshot }, entry);
+        await staging.complete(work.stagedId, { trashEntryId: id });
+        return result;
+      }
       // An anonymous volume would not be reported, and no container owns the restored one.
       const { [ANONYMOUS_LABEL]: _anonymous, ...labels } = restoredVolume(job.volume, record, work).labels;
       // The directory is not converted, so a mount's size cannot apply to it.

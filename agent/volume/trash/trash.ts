@@ -63,10 +63,13 @@ export class NodeTrash {
   }
 
   /** Moves a detached directory with a volume.json into the trash. It must be on the disk of the volumes. */
-  async add({ path: from, record }: StoredVolume, { cause, remover }: Disposal): Promise<Trashed> {
+  async add(
+    { path: from, record, snapshot }: StoredVolume & Pick<Trashed, "snapshot">,
+    { cause, remover }: Disposal,
+  ): Promise<Trashed> {
     const { clock, random } = this.#options;
     const fields = { id: newId(random), removedAtMs: Math.floor(clock.now()), cause, remover };
-    const entry = { ...fields, record, path: join(this.dir, entryName(fields)) };
+    const entry = { ...fields, ...(snapshot && { snapshot }), record, path: join(this.dir, entryName(fields)) };
     await mkdir(this.dir, { recursive: true, mode: 0o700 });
     // A crash at the end of a restore leaves it.
     await rm(join(from, ORIGINAL_RECORD), { force: true });
@@ -97,7 +100,10 @@ export class NodeTrash {
     }
   }
 
-  /** `install` renames the entry's directory to `to`. If it fails before that, the entry stays. Throws NotFound. */
+  /**
+   * `install` renames the entry's directory to `to`, or installs a copy of its snapshot.
+   * If it fails before that, the entry stays. Throws NotFound.
+   */
   restore(
     { id, to }: { readonly id: string; readonly to: string },
     install: (entry: Trashed) => Promise<void>,
@@ -109,6 +115,7 @@ export class NodeTrash {
       });
       try {
         await install(entry);
+        if (entry.snapshot !== undefined) await this.#catalog.discard(entry.path);
       } finally {
         if (!(await exists(entry.path))) this.#drop(entry);
       }

@@ -49,6 +49,7 @@ export async function sizeOf({ sizes }: NodeTrash, entry: Trashed, signal: Abort
       : (await countContents(entry.path, signal)).allocatedBytes;
   const bytes =
     sizes.get(entry) ??
+    entry.snapshot?.sizeBytes ??
     (await measure().catch(() => {
       // It has left the trash meanwhile, or its paths are too long to read.
       signal.throwIfAborted();

@@ -19,6 +19,7 @@ export function restoreSourceText(restore: Pick<VolumeRestore, "source">): strin
 
 /** The flag of `volume restore` that selects the same data again. */
 export function restoreSourceFlag(restore: Sourced): string {
-  const { snapshotId } = restore;
+  const { snapshotId, source } = restore;
+  if (source?.data?.$case === "snapshot") return `--at ${source.data.value.id || "now"}`;
   return isFromTrash(restore) ? `--trash ${shortTrashId(snapshotId)}` : `--backup ${shortBackupId(snapshotId)}`;
 }

@@ -44,6 +44,7 @@ export class BackupCluster extends EpochCluster {
   damage: RepositoryDamage | undefined;
   isIndexSound = true;
   reportsCreation = true;
+  streams: ControlDeps["streams"] = { connect: () => assert.fail("no stream is wanted here") };
   whilePruning: ((signal: AbortSignal) => Promise<void>) | undefined;
   readonly #clock = new ManualClock(this.nowMs);
   readonly #random = seededRandom(7);
@@ -70,7 +71,7 @@ export class BackupCluster extends EpochCluster {
       repositories: this.#repositories,
       members: () => [],
       rotateTokens: (rootCa) => rootCa,
-      streams: { connect: () => assert.fail("no stream is wanted here") },
+      streams: this.streams,
     };
   }
 

@@ -1,6 +1,6 @@
-// A process that receives or promotes a replica, and kills itself at a given step. Steps are the node's renames, the
-// programs that it runs and the first piece of a stream.
-// Usage: killed-node.ts pull|promote STEP REPLICA_DIR HOME_DIR
+// A process that receives or promotes a replica or installs a restore, and kills itself at a given step. Steps are the
+// node's renames, the programs that it runs and the first piece of a stream.
+// Usage: killed-node.ts pull|promote|install=EPOCH STEP REPLICA_DIR HOME_DIR
 
 import childProcess from "node:child_process";
 import fs from "node:fs/promises";
@@ -16,7 +16,8 @@ import { LINEAGE, NAME, SizedNode } from "./sized.ts";
 const [action, step, replicaDir = "", homeDir] = process.argv.slice(2);
 const replica = new SizedNode(systemClock, replicaDir);
 const home = new SizedNode(systemClock, homeDir);
-await Promise.all([replica.restart(), home.restart()]);
+const [, epoch] = action?.split("=") ?? [];
+await Promise.all([replica.restart(), homeDir === replicaDir || home.restart()]);
 
 let stepsLeft = Number(step);
 function count(): void {
@@ -35,6 +36,7 @@ mock.method(childProcess, "execFile", counted(childProcess.execFile));
 syncBuiltinESMExports();
 
 if (action === "promote") await replica.activate(2);
+else if (epoch !== undefined) await (await import("./snapshot-restores.ts")).install(replica, { epoch: Number(epoch) });
 else {
   const value = ReplicateWork.create({ lineage: LINEAGE, epoch: 1, intervalMs: 10_000 });
   const peer = replicateHandler(await home.volumes.sized());

@@ -3,6 +3,7 @@
 import { errorText } from "../../../../proto/base/errors.ts";
 import type { LocalVolumes } from "../../local.ts";
 import { type VolumeRecord, copyOf } from "../../record.ts";
+import { tidyPool } from "../in-place/tidy.ts";
 import type { Pool } from "../pool.ts";
 import type { SizedVolumes } from "../sized-volumes.ts";
 import { listHistory } from "./entries.ts";
@@ -26,7 +27,13 @@ export class HistoryKeeper {
   readonly #deps: KeeperDeps;
   /** By monotonic time. A pool that is missing here is due, so a new home shows the data that it began with. */
   readonly #dueMs = new WeakMap<Pool, number>();
-  readonly #busy = { take: new WeakSet<Pool>(), thin: new WeakSet<Pool>(), watch: new WeakSet<Pool>() };
+  readonly #busy = {
+    take: new WeakSet<Pool>(),
+    thin: new WeakSet<Pool>(),
+    tidy: new WeakSet<Pool>(),
+    watch: new WeakSet<Pool>(),
+  };
+  readonly #tidyDueMs = new WeakMap<Pool, number>();
   /** The last error of each pool, which is logged only once. */
   readonly #errors = new WeakMap<Pool, string>();
 
@@ -64,6 +71,9 @@ export class HistoryKeeper {
       const thin = (): Promise<void> => pool.useAttached((until) => thinByOne(this.#deps, volume, until), signal);
       work.push(this.#alone("thin", [pool], thin));
       void this.#alone("watch", [pool], () => this.#watch(volume, signal));
+      if (clock.monotonicMs() < (this.#tidyDueMs.get(pool) ?? 0)) continue;
+      this.#tidyDueMs.set(pool, clock.monotonicMs() + SNAPSHOT_EVERY_MS);
+      work.push(this.#alone("tidy", [pool], () => tidyPool(sized, volume, signal)));
     }
     await Promise.all(work);
   }
@@ -81,7 +91,11 @@ export class HistoryKeeper {
   }
 
   /** Does nothing while the same work still runs on one of the pools. It never rejects. */
-  async #alone(kind: "take" | "thin" | "watch", pools: readonly Pool[], work: () => Promise<void>): Promise<void> {
+  async #alone(
+    kind: "take" | "thin" | "tidy" | "watch",
+    pools: readonly Pool[],
+    work: () => Promise<void>,
+  ): Promise<void> {
     const busy = this.#busy[kind];
     if (pools.some((pool) => busy.has(pool))) return;
     for (const pool of pools) busy.add(pool);

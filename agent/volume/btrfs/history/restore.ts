@@ -6,15 +6,18 @@ import type { RestoreWork, SnapshotRef } from "../../../../proto/gen/volume-jobs
 import { kindOf } from "../../backends.ts";
 import { restoredVolume } from "../../backup/manifest.ts";
 import { fillStaged } from "../../backup/room.ts";
-import { unpackList } from "../../carried-list.ts";
+import { packList, unpackList } from "../../carried-list.ts";
 import { copyOf } from "../../record.ts";
 import { type CopyTarget, checkExit, copyLocally } from "../../rsync/command.ts";
 import type { TreeSize } from "../../rsync/mirror.ts";
 import { receiveFiles } from "../../rsync/receive.ts";
-import type { JobResult, JobRun } from "../../types.ts";
+import type { Trashed } from "../../trash/entry.ts";
+import { withTrashedFiles } from "../../trash/replaced.ts";
+import type { JobResult, JobRun, LockedVolume } from "../../types.ts";
 import { stageInPlace } from "../in-place/stage.ts";
 import type { SizedVolumes } from "../sized-volumes.ts";
 import { cloneSnapshot } from "./clone.ts";
+import { listHistory } from "./entries.ts";
 import { type SnapshotRecord, withSnapshotFiles, withSourcePool } from "./source.ts";
 import { readAnnouncement } from "./transfer.ts";
 
@@ -39,14 +42,30 @@ interface Filled {
 
 /** Starts from the beginning, and leaves the staged copy incomplete. `dir` has the files. */
 export function fillFromSnapshot(restore: Restore): Promise<Filled> {
-  const { job } = restore.run;
+  const { run, sized, snapshot } = restore;
+  const { job, signal } = run;
   if (job.peerNodeId !== "") return fromPeer(restore);
-  return restore.snapshot.volume === job.volume ? fromOwnPool(restore) : fromOtherVolume(restore);
+  if (snapshot.volume === job.volume) return fromOwnPool(restore);
+  return withSnapshotFiles(sized, { snapshot, signal }, (files, until) => fromDirectory(restore, files, until));
+}
+
+/** Like `fillFromSnapshot`, for data that a restore has replaced. Its entry has the record of that time. */
+export async function fillFromTrash(restore: Restore, entry: Trashed): Promise<Filled> {
+  const { run, sized, snapshot } = restore;
+  const { job, signal } = run;
+  const record = { ...entry.record, lineage: "", list: await packList(entry) };
+  const hasSnapshot = async ({ volume }: LockedVolume): Promise<boolean> =>
+    volume?.record.name === snapshot.volume &&
+    kindOf(volume.record) === "sized" &&
+    (await listHistory(await sized.pool(volume, signal))).some(({ id }) => id === snapshot.id);
+  if (await sized.deps.copies.locked(job.volume, hasSnapshot, signal)) return fromOwnPool(restore, record);
+  return withTrashedFiles(sized, { entry, signal }, (dir) => fromDirectory(restore, { dir, record }, signal));
 }
 
 /** The clone shares all its data with the snapshot, so this takes the same time at any size. */
-function fromOwnPool({ run, sized, snapshot, work }: Restore): Promise<Filled> {
-  return withSourcePool(sized, { snapshot, signal: run.signal }, async ({ pool, record }, signal) => {
+function fromOwnPool({ run, sized, snapshot, work }: Restore, known?: SnapshotRecord): Promise<Filled> {
+  return withSourcePool(sized, { snapshot, signal: run.signal }, async ({ pool, record: derived }, signal) => {
+    const record = known ?? derived;
     const create = (to: string): Promise<void> => cloneSnapshot(pool, { ...snapshot, to, isReadOnly: false }, signal);
     const template = restoredVolume(record.name, record, work);
     const { dir, path } = await stageInPlace(sized, { pool, template, create, stagedId: work.stagedId }, signal);
@@ -55,13 +74,14 @@ function fromOwnPool({ run, sized, snapshot, work }: Restore): Promise<Filled> {
   });
 }
 
-function fromOtherVolume(restore: Restore): Promise<Filled> {
-  const { run, sized, snapshot } = restore;
-  return withSnapshotFiles(sized, { snapshot, signal: run.signal }, async ({ dir: from, record }, signal) => {
-    const copy = async (target: CopyTarget): Promise<void> =>
-      checkExit(await copyLocally({ ...target, from }, signal), { final: true });
-    return copyFiles(restore, { record, size: await measureTree(from, signal), copy });
-  });
+async function fromDirectory(
+  restore: Restore,
+  { dir: from, record }: { readonly dir: string; readonly record: SnapshotRecord },
+  signal: AbortSignal,
+): Promise<Filled> {
+  const copy = async (target: CopyTarget): Promise<void> =>
+    checkExit(await copyLocally({ ...target, from }, signal), { final: true });
+  return copyFiles(restore, { record, size: await measureTree(from, signal), copy });
 }
 
 async function fromPeer(restore: Restore): Promise<Filled> {

@@ -72,7 +72,8 @@ function remove(
   }, signal);
 }
 
-async function freed({ clock }: HistoryDeps, pool: Pool, signal: AbortSignal): Promise<void> {
+/** Waits briefly for the space of deleted subvolumes. */
+export async function freed({ clock }: Pick<HistoryDeps, "clock">, pool: Pool, signal: AbortSignal): Promise<void> {
   const untilMs = clock.monotonicMs() + FREED_MS_MAX;
   await pool.sync(signal);
   while (clock.monotonicMs() < untilMs && (await hasDeletedSubvolumes(pool.root, signal)))

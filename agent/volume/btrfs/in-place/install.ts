@@ -7,8 +7,10 @@ import { preconditionError } from "../../../../proto/base/errors.ts";
 import { dropOutdatedList, packList, unpackList } from "../../carried-list.ts";
 import { isSpare } from "../../copy-rules.ts";
 import { type CopyState, copyOf } from "../../record.ts";
+import { trashSnapshot } from "../../trash/replaced.ts";
 import type { InPlaceInstall } from "../../types.ts";
-import { type HistoryEntry, addToHistory } from "../history/entries.ts";
+import { addToHistory } from "../history/entries.ts";
+import { newSnapshotId } from "../history/take.ts";
 import { snapshotLive } from "../live.ts";
 import type { Pool } from "../pool.ts";
 import type { SizedVolumes } from "../sized-volumes.ts";
@@ -29,19 +31,12 @@ export async function installInPlace(sized: SizedVolumes, install: InPlaceInstal
   if (copyOf(record).state === "retired") await sized.retire(volume, signal);
   await pool.unmountData(signal);
   await prepareNext(pool, { from, copy }, signal);
+  await pool.sync(signal);
   const list = await packList(staged);
   if (list !== undefined) await unpackList(list, volume);
   // The current copy has all that a spare one had, except for its kept snapshots, which stay.
-  const replaced = isSpare(record) || !(await pool.hasLive()) ? undefined : await keepReplaced(sized, pool, signal);
+  if (!isSpare(record) && (await pool.hasLive())) await keepReplaced(sized, { ...install, pool }, signal);
   const restored = { ...record, labels: staged.record.labels, copy };
-  try {
-    await pool.sync(signal);
-    await borrowSomeRoom(pool, signal);
-    signal.throwIfAborted();
-  } catch (error) {
-    if (replaced !== undefined) await pool.delete(replaced.dir);
-    throw error;
-  }
   await save(restored);
   await dropOutdatedList(volume, restored);
 }
@@ -58,11 +53,25 @@ function prepareNext(
   }, signal);
 }
 
-function keepReplaced({ deps }: SizedVolumes, pool: Pool, signal: AbortSignal): Promise<HistoryEntry> {
+function keepReplaced(
+  sized: SizedVolumes,
+  { pool, remover, volume }: InPlaceInstall & { readonly pool: Pool },
+  signal: AbortSignal,
+): Promise<void> {
+  const { clock, random, trash } = sized.deps;
   return pool.withTemporary(async (dir) => {
     await snapshotLive(pool, dir, signal);
-    await noteRoom(pool, { dir, bytes: await roomAfterReplacing(pool) }, signal);
-    const id = Buffer.from(deps.random.bytes(6)).toString("hex");
-    return addToHistory(pool, dir, { id, kind: "replaced", createdAtMs: deps.clock.now() });
+    const bytes = await roomAfterReplacing(pool);
+    await noteRoom(pool, { dir, bytes }, signal);
+    const snapshot = { id: newSnapshotId({ random }), sizeBytes: Math.min(bytes, pool.capacityBytes) };
+    const entry = await trashSnapshot(sized, { volume, snapshot, remover });
+    try {
+      await addToHistory(pool, dir, { id: snapshot.id, kind: "replaced", createdAtMs: clock.now() });
+      await borrowSomeRoom(pool, signal);
+      await pool.sync(signal);
+    } catch (error) {
+      await trash.purge(entry.id, new AbortController().signal);
+      throw error;
+    }
   }, signal);
 }

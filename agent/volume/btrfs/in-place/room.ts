@@ -5,11 +5,9 @@ import { join } from "node:path";
 import { writeAtomic } from "../../../../proto/base/durable.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { namesIn, readTextIfExists } from "../../../../proto/base/optional-files.ts";
-import type { VolumeStaging } from "../../types.ts";
 import { listHistory } from "../history/entries.ts";
 import { imageBytes, spaceOf } from "../image.ts";
 import type { Pool } from "../pool.ts";
-import { returnRoom } from "../receiver.ts";
 
 /** In the pool. */
 export const STAGED = "staged";
@@ -34,7 +32,7 @@ export async function roomAfterReplacing(pool: Pool): Promise<number> {
   return Math.ceil(bytes / STEP_BYTES) * STEP_BYTES;
 }
 
-export async function replacedRoom(pool: Pool): Promise<number> {
+async function replacedRoom(pool: Pool): Promise<number> {
   const replaced = (await listHistory(pool)).filter(({ kind }) => kind === "replaced");
   return Math.max(0, ...(await Promise.all(replaced.map(({ dir }) => roomIn(dir)))));
 }
@@ -55,24 +53,12 @@ export async function borrowSomeRoom(pool: Pool, signal: AbortSignal): Promise<v
   if (pool.lentBytes === 0) return;
   for (let bytes = pool.capacityBytes + pool.lentBytes - fileBytes; bytes > 0; bytes = halved(bytes)) {
     try {
-      return await growTo(pool, fileBytes + bytes, signal);
+      await growTo(pool, fileBytes + bytes, signal);
+      return;
     } catch (error) {
       if (!isSwarmError(error, "ResourceExhausted")) throw error;
     }
   }
-}
-
-/** Deletes the data of restores that have ended, and fits a home's file to what is left. */
-export async function tidyPool(
-  pool: Pool,
-  { isHome, staging }: { readonly staging: Pick<VolumeStaging, "has">; readonly isHome: boolean },
-  signal: AbortSignal,
-): Promise<void> {
-  for (const id of await namesIn(join(pool.root, STAGED)))
-    if (!(await staging.has(id))) await pool.delete(join(pool.root, STAGED, id));
-  await borrowSomeRoom(pool, signal);
-  // A replica returns its room after each transfer, and would otherwise lose it in the middle of one.
-  if (isHome) await returnRoom(pool, pool.capacityBytes, signal);
 }
 
 async function countRoom(pool: Pool): Promise<void> {

@@ -78,8 +78,9 @@ export async function chooseRestorePoint(
   const isExact = isHomes && timeOf(snapshot) >= epochOf(snapshot.copy) * 1_000;
   const isGood = snapshot !== undefined && (isNear(snapshot) || isExact || (isHomes && unreached.length === 0));
   const timeoutMs = isGood ? READ_MS.optional : READ_MS.needed;
+  // Reading a repository takes seconds, and the store knows whether it can have anything nearer.
   const { backups, problems } =
-    isGood && !isBackedUpSince(view, volume, timeOf(snapshot))
+    snapshot !== undefined && !isBackedUpSince(view, volume, timeOf(snapshot))
       ? { backups: [], problems: [] }
       : await ownBackupsOf(deps, { ...selection, destination, home, timeoutMs }, signal);
   const stored = backups.map((backup) => ({ kind: "backup", backup }) as const);

@@ -103,7 +103,8 @@ test("each call that removes or overwrites a volume leaves its data restorable, 
 /** The files that delete trees or subvolumes, with how often they do, and why that loses no data. */
 const DELETIONS: Readonly<Record<string, readonly [number, string]>> = {
   "catalog.ts": [5, "owns the decision, and deletes what is exempt, damaged or was never created"],
-  "trash/trash.ts": [1, "purges"],
+  "trash/trash.ts": [2, "purges, and entries whose snapshot has been restored"],
+  "trash/replaced.ts": [1, "an entry that could not be added"],
   "removals.ts": [3, "the records of removals"],
   "staging.ts": [1, "staged copies, whose source still exists"],
   "record.ts": [1, "a volume that could not be created"],
