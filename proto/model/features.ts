@@ -137,7 +137,7 @@ export const FEATURES: readonly Feature[] = [
     fields: [
       "VolumeJob.remover?",
       "VolumeJob.work.remove.skipsTrash?",
-      "VolumeCopy.markedRemoval?",
+      "Volume.markedRemoval?",
       "VolumeRestore.byDeployer?",
     ],
     otherwise: "store",

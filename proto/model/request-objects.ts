@@ -1,7 +1,7 @@
 // What each request would store, for calls that gained fields since the preceding release. An older peer drops such fields
 // without an error, whereas it rejects a call that it does not know. Every command loads this file, so it imports no code.
 
-import type { ControlService, UpdateServiceRequest } from "../gen/control.ts";
+import type { ControlService, UpdateClusterRequest, UpdateServiceRequest } from "../gen/control.ts";
 import type { LocalService } from "../gen/local.ts";
 import type { RunServiceRequest } from "../gen/one-off.ts";
 import type { DeployStackRequest } from "../gen/stacks.ts";
@@ -19,6 +19,8 @@ export const REQUEST_OBJECTS: Readonly<Partial<Record<CallName, (request: never)
   createService: service,
   updateService: service,
   planService: service,
+  updateCluster: ({ spec }: UpdateClusterRequest) =>
+    spec?.trashPeriodMs === undefined ? [] : [["cluster", { spec: { trashPeriodMs: spec.trashPeriodMs } }]],
   runService: ({ earlier }: RunServiceRequest) =>
     earlier === undefined ? [] : [["service", { spec: { task: { oneOff: { scratch: {} } } } }]],
   deployStack: ({ options, part }: DeployStackRequest) => [

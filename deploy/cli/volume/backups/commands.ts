@@ -93,9 +93,12 @@ export function addBackupCommands(command: Command, context: Context): void {
       ]),
     )
     .option("-d, --detach", "Exit without waiting for the restore")
-    .action((name: string | undefined, words: readonly string[], options: TestOptions) => {
+    .action(async (name: string | undefined, words: readonly string[], options: TestOptions) => {
       const given = { ...options, command: words };
-      return isTest(given) ? testRestore(context, name, given) : restore(context, name, options);
+      if (isTest(given)) return testRestore(context, name, given);
+      if (name === undefined || options.trash === undefined) return restore(context, name, options);
+      const { restoreTrashed } = await import("../../trash.ts");
+      return restoreTrashed(context, { ...options, ref: options.trash, as: options.as ?? name, onlyVolume: true });
     });
   addTestOptions(restoring);
 

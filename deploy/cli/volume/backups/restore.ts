@@ -34,10 +34,6 @@ export async function restore(context: Context, volume: string | undefined, opti
   const show = restorePrinter(context, { namesTime: options.at !== undefined });
   if (volume === undefined) return restoreVolumes(context, options, show);
   if (options.cancel === true) return cancel(context, options.as ?? volume);
-  if (options.trash !== undefined) {
-    const { restoreTrashed } = await import("../../trash.ts");
-    return restoreTrashed(context, { ...options, ref: options.trash, as: options.as ?? volume, onlyVolume: true });
-  }
   if (options.at !== undefined) return restoreVolumeAt(context, { ...options, volume, at: options.at }, show);
   const canPrompt = context.stdin.isTTY === true && context.stdout.isTTY === true;
   await restoreVolume(context, { ...options, volume, choose: canPrompt ? prompt(context) : undefined }, show);

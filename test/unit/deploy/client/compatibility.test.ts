@@ -79,6 +79,7 @@ const REQUESTS: Record<string, Call[]> = {
   "the mount option shared-storage": mount({ sharedStorage: true }),
   "pinning an image to its first pull": container({ pinsLater: true }),
   "a rollback with data": [["deployStack", { options: { redeploy: { data: {} } } }]],
+  "the trash": [["updateCluster", { spec: { trashPeriodMs: 1_000 } }]],
   "protecting a stack": [["deployStack", { part: { isProtected: true } }]],
   "the mount option per-node": mount({ volumePerNode: true }),
   "multi-writer or single-copy on a bind mount": mount({ type: 0, volumeShared: true }),
@@ -103,6 +104,7 @@ const OLD_REFUSAL = [
   "a rollback of a stack with jobs",
   "storing the variables of a stack",
   "limiting a viewer to stacks",
+  "restoring from a snapshot or the trash",
 ];
 
 for (const { fields, level, otherwise, what } of FEATURES) {
