@@ -44,8 +44,17 @@ export function removerOf({ random }: { readonly random: Random }, context: Call
  * Whether what is removed from the stack goes to the trash. Nothing can be stored there during an upgrade, so a
  * deployer then gets FailedPrecondition. An admin, who could purge it anyway, can still remove a stack that does harm.
  */
-export function usesTrash(tx: WriteTx, { stack, user }: Pick<Remover, "user"> & { readonly stack: string }): boolean {
-  const isPreview = (expiryOf(tx, stack)?.sinceMs ?? 0) > 0;
+export function usesTrash(
+  tx: WriteTx,
+  {
+    createdAtMs = Infinity,
+    stack,
+    user,
+  }: Pick<Remover, "user"> & { readonly stack: string; readonly createdAtMs?: number | undefined },
+): boolean {
+  const expiry = expiryOf(tx, stack);
+  // An object that was created before the expiry may be what is left of an earlier stack.
+  const isPreview = expiry !== undefined && expiry.sinceMs > 0 && createdAtMs >= expiry.meta.createdAtMs;
   if (stack === "" || isPreview) return false;
   if (tx.allows(TRASH) || user === undefined) return tx.allows(TRASH);
   throw preconditionError(

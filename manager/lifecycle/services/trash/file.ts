@@ -22,7 +22,10 @@ export async function copyFile(store: Store, removal: FileRemoval): Promise<(tx:
   const { file, isReplaced = false, noun } = removal;
   const stack = file.spec.labels[STACK_LABEL] ?? "";
   const setId = removal.newId();
-  const isNeeded = store.dryRun((tx) => usesTrash(tx, { ...removal, stack }) && !isInRemovedStack(tx, stack, file));
+  const isNeeded = store.dryRun(
+    (tx) =>
+      usesTrash(tx, { ...removal, stack, createdAtMs: file.meta.createdAtMs }) && !isInRemovedStack(tx, stack, file),
+  );
   if (isNeeded) {
     const view = store.view();
     if (isReplaced) checkRoomForCopies(view, { ...removal, stack });

@@ -34,8 +34,7 @@ const ATTEMPTS_MAX = 5;
 /** Returns the write that adds the items, for the transaction that accepts the removal. */
 export async function copyForStackRemoval(store: Store, removal: StackRemoval): Promise<(tx: WriteTx) => void> {
   const { stack } = removal;
-  if (servicesIn(store.view(), stack).length === 0) return copyFiles(store, removal);
-  if (!store.dryRun((tx) => usesTrash(tx, removal))) return () => undefined;
+  if (!store.dryRun((tx) => goesAsWhole(tx, removal))) return copyFiles(store, removal);
   // A service that was removed before is not part of this removal.
   const isExact = (view: ReadTx, { setId }: CopySet): boolean =>
     view.trashedObjects.bySet(setId).filter(({ kind }) => kind === "service").length === servicesIn(view, stack).length;
@@ -90,14 +89,18 @@ async function copyStack(
   }
 }
 
-/** A stack without services cannot be deployed, so its secrets and configs go one by one. */
+export function goesAsWhole(tx: WriteTx, removal: Pick<StackRemoval, "stack" | "user">): boolean {
+  return servicesIn(tx, removal.stack).length > 0 && usesTrash(tx, removal);
+}
+
+/** A stack without services cannot be deployed and a preview is exempt, so their secrets and configs go one by one. */
 async function copyFiles(store: Store, removal: StackRemoval): Promise<(tx: WriteTx) => void> {
   const writes: ((tx: WriteTx) => void)[] = [];
   for (const noun of FILE_KIND_NAMES)
     for (const file of store.view()[`${noun}s`].all())
       if (belongsTo(file.spec, removal.stack)) writes.push(await copyFile(store, { ...removal, noun, file }));
   return (tx) => {
-    if (servicesIn(tx, removal.stack).length > 0) throw changedMeanwhile(removal.stack);
+    if (goesAsWhole(tx, removal)) throw changedMeanwhile(removal.stack);
     for (const write of writes) write(tx);
   };
 }

@@ -16,7 +16,7 @@ import { isFinished } from "../../../mechanisms/volumes/jobs.ts";
 import { finish, hasStopped } from "../rollout/remove.ts";
 import { type Turn, beginTurn, updateDeployment, write } from "../rollout/turn.ts";
 import { awaitsVolumeWork, markVolumes, removeImages } from "./contents.ts";
-import { copyExpired } from "../trash/expired.ts";
+import { trashExpired, trashExpiredVariables } from "../trash/expired.ts";
 
 export type ExpiryRun = Pick<Turn, "limit" | "newId" | "now" | "stalls" | "tx">;
 
@@ -30,11 +30,8 @@ export function advanceExpired(run: ExpiryRun, expiry: NormalizedExpiry): void {
   const deployment = newestDeployment(tx, stack);
   if (deployment === undefined || hasEnded(deployment)) {
     const removal = nextDeployment(tx, { id: run.newId(), requestId: id, stack, author, isRemoval: true });
-    const trash = copyExpired(run, expiry);
-    write(run, () => {
-      trash();
-      tx.deployments.create(withDeploymentState(removal, DeploymentState.STORING, now));
-    });
+    trashExpired(run, expiry);
+    write(run, () => tx.deployments.create(withDeploymentState(removal, DeploymentState.STORING, now)));
     return;
   }
   const turn = beginTurn(tx, deployment, run);
@@ -82,6 +79,7 @@ function finishDeletion(turn: Turn, { id, meta, stack }: NormalizedExpiry): void
   ];
   const deployment = withFailure(turn.deployment, compose(lines.join("\n")));
   write(turn, () => {
+    trashExpiredVariables(turn, stack);
     tx.expirations.remove(id);
     removeVariables(tx, stack);
     finish({ ...turn, deployment }, pending === undefined ? DeploymentState.COMPLETE : DeploymentState.FAILED);

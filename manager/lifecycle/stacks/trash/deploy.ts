@@ -52,7 +52,7 @@ export function restorableItem(view: ReadTx, { stack, trashItemId }: Target): Tr
 export function checkRestore(
   view: ReadTx,
   sent: StackSpec,
-  { expiresMs = 0, redeploy, variables }: DeployOptions,
+  { dataFrom, expiresMs = 0, redeploy, variables }: DeployOptions,
 ): void {
   if (redeploy?.trashItemId === undefined) return;
   const removed = contentsOf(view, restorableItem(view, { stack: sent.name, trashItemId: redeploy.trashItemId }));
@@ -68,7 +68,13 @@ export function checkRestore(
         ),
       ),
   );
-  if (!hasServices || !hasFiles || redeploy.isRollback || expiresMs !== 0 || variables?.variables !== undefined)
+  if (
+    !hasServices ||
+    !hasFiles ||
+    redeploy.isRollback ||
+    expiresMs !== 0 ||
+    (dataFrom ?? variables?.variables) !== undefined
+  )
     throw invalid(`a restore of stack ${sent.name} must deploy it as it was exported`);
 }
 

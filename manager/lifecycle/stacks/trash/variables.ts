@@ -31,7 +31,8 @@ export function trashVariables(tx: WriteTx, change: Change): void {
   // `rollback --with-variables` undoes a deploy, as far as the release before it has the values.
   const released = isInDeploy ? releasedIn(tx, stack) : entriesOf(undefined);
   const lost = [...before].filter(([name, value]) => after.get(name) !== value && released.get(name) !== value);
-  const isTrashed = lost.length > 0 && usesTrash(tx, change);
+  const createdAtMs = tx.stackEnvironments.byStack(stack)[0]?.meta.createdAtMs;
+  const isTrashed = lost.length > 0 && usesTrash(tx, { ...change, createdAtMs });
   if (isTrashed && [...after].some(([name, value]) => before.get(name) !== value)) checkRoomForCopies(tx, change);
   if (!isTrashed) return;
   const values = Uint8Array.from(VariableSet.encode({ values: Object.fromEntries(lost) }).finish());

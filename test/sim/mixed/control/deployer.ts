@@ -1,5 +1,5 @@
 // A deployer who shares the main stack, deploys a second one, and keeps asking for more replicas than their limit allows.
-// No combination of deploys, rollbacks, scaling and autoscaling may take them over it.
+// No combination of deploys, rollbacks, restores from the trash, scaling and autoscaling may take them over it.
 
 import type { ReadTx } from "../../../../manager/persistence/store/tx.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
@@ -15,6 +15,7 @@ import type { CallContext } from "../../../../proto/rpc/caller.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../../proto/rpc/stack-messages.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
+import { exported } from "../../../support/clusters/release-cluster.ts";
 import { specOf } from "../../../support/clusters/volume-cluster.ts";
 import { pick } from "../../updates/specs.ts";
 import type { Command, Feature, World } from "../feature.ts";
@@ -54,6 +55,27 @@ export function deployer({ fail, fork, trace }: World): Feature {
     const request = UpdateServiceRequest.create({ id, version: meta.version, rollbackTo });
     return control.updateService({ ...request, spec: changed }, DEPLOYER);
   };
+  const remove: Command = ({ control }) => {
+    trace(`${NAME} removes ${SHOP}`);
+    return control.removeStack({ stack: SHOP, requestId: `${NAME}${(requests += 1)}` }, DEPLOYER);
+  };
+  const restore: Command = async (leader) => {
+    const { control, store } = leader;
+    const item = store
+      .view()
+      .trashItems.byName(SHOP)
+      .find(({ isPurging }) => !isPurging);
+    if (item === undefined) return deploy(leader);
+    trace(`${NAME} restores ${SHOP}`);
+    const [stack, exportedOptions] = await exported(control, { stack: SHOP, trashItemId: item.id });
+    const options = { ...exportedOptions, requestId: `${NAME}${(requests += 1)}`, timeoutMs: 15_000 };
+    return collectPages(control.deployStack(stackMessages(stack, options), DEPLOYER));
+  };
+  const choose = (view: ReadTx): Command => {
+    if (servicesOf(view, SHOP).length === 0) return restore;
+    const share = random.float();
+    return share < 0.15 ? deploy : share < 0.35 ? remove : update;
+  };
   const act: Command = async (leader) => {
     const view = leader.store.view();
     const user = view.users.get(NAME);
@@ -65,7 +87,7 @@ export function deployer({ fail, fork, trace }: World): Feature {
     if (view.services.byName(WEB).length === 0) return;
     mainUse ??= useOf(view, STACK);
     try {
-      await (servicesOf(view, SHOP).length === 0 || random.float() < 0.15 ? deploy : update)(leader);
+      await choose(view)(leader);
       counts["deployer's requests accepted"] += 1;
     } catch (error) {
       if (isSwarmError(error, "PermissionDenied")) counts["deployer's requests denied"] += 1;

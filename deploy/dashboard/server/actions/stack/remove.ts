@@ -18,7 +18,7 @@ import { readStack } from "../target.ts";
 import { reporter } from "./progress.ts";
 
 const LOSS =
-  "Everything in the plan is deleted for good, including the values of its secrets, the stored stack files, and whatever the containers wrote outside named volumes and bind mounts.";
+  "Whatever the containers wrote outside volumes and bind mounts is deleted for good. The stack itself, with its secrets and releases, goes to the trash, unless it was created with an expiry.";
 
 export const REMOVE_STACK: ActionHandler<StopAction> = {
   writes: ["removeStack"],

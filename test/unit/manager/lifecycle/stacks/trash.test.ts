@@ -13,6 +13,7 @@ import { SetStackVariablesRequest } from "../../../../../proto/gen/stack-variabl
 import { StackFile, type StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { RestoreTrashRequest } from "../../../../../proto/gen/trash-control.ts";
 import { TrashedObject } from "../../../../../proto/gen/trashed-stacks.ts";
+import { LEVEL } from "../../../../../proto/model/levels.ts";
 import { DeploymentState, STACK_LABEL, withMeta } from "../../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
@@ -147,6 +148,35 @@ test("a stack whose expiry was forced goes to the trash when that runs out", asy
   cluster.until(() => cluster.fake.view.expirations.count() === 0);
   assert.equal(await cluster.restore(), DeploymentState.COMPLETE);
   assertRelease(cluster.fake.view, 1);
+});
+
+test("a preview's expiry does not destroy the secrets and variables that it found under its name", async () => {
+  const cluster = await Cluster.after();
+  const spec = FileSpec.create({ name: "shop_key", labels: { [STACK_LABEL]: "shop" } });
+  await cluster.control.createFile({ kind: FileKind.SECRET, spec, data: Buffer.from("old") }, LOCAL);
+  await cluster.variables({ A: "1" });
+  cluster.pass(1);
+  await cluster.deploy(release(1), { expiresMs: 60_000, variables: { revision: "request-1", variables: undefined } });
+  cluster.until(() => cluster.fake.view.expirations.count() === 0);
+  assert.deepEqual(cluster.listed().toSorted(), ["secret shop_key", "variables shop/variables"]);
+});
+
+test("an upgrade keeps a deployer from removing a stack, but not an admin", async () => {
+  const bench = await Bench.open();
+  await bench.create(service());
+  const { fake } = bench;
+  const cluster = fake.view.clusters.get("cluster") ?? assert.fail();
+  // A stored level never falls.
+  fake.commit((tx) => tx.clusters.remove(cluster.id));
+  fake.store.attach(fake.proposer, { rejection: ({ level }) => (level < LEVEL ? undefined : "it can be rolled back") });
+  fake.commit((tx) => tx.clusters.create({ ...cluster, migratedLevel: undefined, needsLevel: 0 }));
+  const ci = { ...LOCAL, caller: { kind: "user" }, user: bench.user } as typeof LOCAL;
+  const request = { stack: "shop", requestId: "" };
+  await assert.rejects(bench.ci.removeStack(request, ci), /could not be undone/);
+  await assert.rejects(bench.ci.removeService({ ref: "shop_web" }, ci), /could not be undone/);
+  await bench.control.removeStack(request, LOCAL);
+  assert.equal(bench.finish().state, DeploymentState.COMPLETE);
+  assert.equal(bench.fake.view.trashedObjects.count(), 0);
 });
 
 test("removing it object by object, as Docker's CLI does, gives one item with all of it", async () => {
