@@ -86,6 +86,7 @@ test("an edit outlives the manager that received it, and a backup file restores 
   await lab.run("service", "rollback", "shop_web");
   assert.equal(await version(), "one");
   await lab.run("stack", "rm", "shop");
+  await lab.run("trash", "purge", "--yes", "shop");
   await lab.run("image", "prune", "-f");
   assert.equal(await storedOn("w1"), 0);
 });

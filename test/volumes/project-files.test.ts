@@ -61,6 +61,7 @@ test("a backup of the state restores them, and a prune removes them once the sta
   assert.equal(await version(), "one");
   assert.equal(await storedOn("m2"), 4);
   await lab.run("stack", "rm", "shop");
+  await lab.run("trash", "purge", "--yes", "shop");
   await lab.run("image", "prune", "-f");
   assert.equal(await storedOn("m2"), 0);
 });

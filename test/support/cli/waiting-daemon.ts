@@ -14,7 +14,7 @@ import { Operation, Operation_State } from "../../../proto/gen/operations.ts";
 import { StackImage } from "../../../proto/gen/promotion.ts";
 import { RecoveryStatus } from "../../../proto/gen/recovery.ts";
 import { ListRoutesResponse } from "../../../proto/gen/routes.ts";
-import { DeploymentProgress, StackService } from "../../../proto/gen/stacks.ts";
+import { type DeployStackRequest, DeploymentProgress, StackService } from "../../../proto/gen/stacks.ts";
 import { TrashRow } from "../../../proto/gen/trash-control.ts";
 import { NodeTunnel } from "../../../proto/gen/tunnel-control.ts";
 import { VolumeMove, VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
@@ -60,13 +60,18 @@ export class WaitingDaemon {
       (clock.now() > 0 || this.writes.length > 0) && clock.now() >= outageFromMs && clock.now() < outageUntilMs;
     const methods = Object.entries(service).map(([name, method]) => {
       const respond = async (
-        request: WatchRequest & { dryRun?: boolean },
+        request: WatchRequest & { dryRun?: boolean; ref?: string },
         { signal }: CallOptions,
       ): Promise<object> => {
         await Promise.resolve();
         signal.throwIfAborted();
         if (isOut()) throw errors[this.failures++ % errors.length] as Error;
-        if (WRITES.test(name) && request.dryRun !== true) this.writes.push(name);
+        // The stack in the trash has no volumes, so only its deploy writes.
+        const isCheck =
+          request.dryRun === true ||
+          (name === "deployStack" && (await isDryRun(request))) ||
+          (name === "restoreTrash" && request.ref === "shop");
+        if (WRITES.test(name) && !isCheck) this.writes.push(name);
         const fields = responses(clock.now() >= doneMs, this.writes)[name]?.(request);
         return { ...(method.responseDeserialize(Buffer.alloc(0)) as object), ...fields };
       };
@@ -85,6 +90,11 @@ export class WaitingDaemon {
     });
     return Object.fromEntries(methods) as object;
   }
+}
+
+async function isDryRun(requests: unknown): Promise<boolean> {
+  const [first] = await Array.fromAsync(requests as AsyncIterable<DeployStackRequest>);
+  return first?.options?.dryRun === true;
 }
 
 const TASK = makeTask("t1");
@@ -163,7 +173,8 @@ function responses(
     getFailover: () => ({ waitingFor: isDone ? "" : "the task" }),
     startBackup: () => ({ started: true, state: job.state }),
     restoreVolumes: () => ({ volumes: [{ restore: job.restore, skipped: "", error: "", warnings: [] }] }),
-    restoreTrash: () => ({ restores: [job.restore] }),
+    restoreTrash: ({ ref }) =>
+      ref === "shop" ? { rows: [TrashRow.create({ id: ref, name: ref, kind: "stack" })] } : { restores: [job.restore] },
     listTrash: () => ({ rows: isDone ? [] : [TrashRow.create({ id: "item", itemIds: ["item"] })] }),
     maintainBackupDestination: () => ({ isDone }),
     watchBackup: () => job,

@@ -54,6 +54,7 @@ const ROWS: readonly Row[] = [
   ["volume restore --all", "fails"],
   ["volume restore --test data", "fails"],
   ["trash restore data", "fails"],
+  ["trash restore shop", "fails", "trash/restore-stack"],
   ["trash purge --yes data", "fails", "trash/purge"],
   ["swarm init --encrypt-data-path", "detaches"],
   ["swarm ca --rotate", "fails", "swarm/ca"],

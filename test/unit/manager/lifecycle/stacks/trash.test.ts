@@ -163,19 +163,14 @@ test("a preview's expiry does not destroy the secrets and variables that it foun
 
 test("an upgrade keeps a deployer from removing a stack, but not an admin", async () => {
   const bench = await Bench.open();
-  await bench.create(service());
   const { fake } = bench;
-  const cluster = fake.view.clusters.get("cluster") ?? assert.fail();
-  // A stored level never falls.
-  fake.commit((tx) => tx.clusters.remove(cluster.id));
   fake.store.attach(fake.proposer, { rejection: ({ level }) => (level < LEVEL ? undefined : "it can be rolled back") });
-  fake.commit((tx) => tx.clusters.create({ ...cluster, migratedLevel: undefined, needsLevel: 0 }));
+  await bench.createAsAdmin(service());
   const ci = { ...LOCAL, caller: { kind: "user" }, user: bench.user } as typeof LOCAL;
   const request = { stack: "shop", requestId: "" };
   await assert.rejects(bench.ci.removeStack(request, ci), /could not be undone/);
   await assert.rejects(bench.ci.removeService({ ref: "shop_web" }, ci), /could not be undone/);
-  await bench.control.removeStack(request, LOCAL);
-  assert.equal(bench.finish().state, DeploymentState.COMPLETE);
+  assert.equal((await bench.control.removeStack(request, LOCAL)).state, DeploymentState.REMOVING);
   assert.equal(bench.fake.view.trashedObjects.count(), 0);
 });
 
