@@ -124,3 +124,27 @@ test("a failed scrub fails the deploy and leaves no copy, and an expiry deletes 
   );
   assert.equal(await lab.run("trash", "ls", "-q"), "");
 });
+
+test("a volume whose home is down is copied from its replica", async () => {
+  const deploy = (stack: string, options: string, constraints: string, ...flags: string[]): Promise<string> => {
+    const file = `${lab.scratch}/replica.yml`;
+    const service = `{image: "tsswarm/demo:1", command: [sh, -c, "test -e /db/rows || echo ${stack} > /db/rows; exec sleep 1000"], stop_grace_period: 100ms, volumes: ["data:/db"], deploy: {placement: {constraints: [${constraints}]}}}`;
+    writeFileSync(file, `services:\n  db: ${service}\nvolumes:\n  data: {driver_opts: {${options}}}\n`);
+    return lab.run("stack", "deploy", "-c", file, stack, ...flags);
+  };
+  await deploy("bank", "size: 256M", "node.hostname==w1");
+  await deploy("bank", "size: 256M, replicas: 2", "");
+  const replica = `${volumesOn("m1")}/bank_data/pool/snapshots`;
+  await eventually(
+    () => Promise.resolve((existsSync(replica) && readdirSync(replica)[0]) || undefined),
+    () => "the replica",
+  );
+  await lab.kill("w1");
+  await eventually(
+    async () => /Down/.test(await lab.run("node", "ls")) || undefined,
+    () => "w1 to be down",
+    { stepMs: 500 },
+  );
+  assert.match(await deploy("pr-9", "", "", "--data-from", "bank"), /pr-9_data from a replica of bank_data/);
+  assert.equal(read("m1", "pr-9_data"), "bank\n");
+});

@@ -53,6 +53,7 @@ export async function chooseBackup(deps: BackupDeps, query: BackupQuery, signal:
 /** For `--data-from`, whose grant replaces the checks of the caller's access to backups. */
 export function newestBackupFinder(deps: BackupDeps): NewestBackup {
   return async ({ stack, volume }, signal) => {
+    if (deps.store.view().backupDestinations.count() === 0) return undefined;
     const selects = (backup: { readonly stack: string }): boolean => backup.stack === stack;
     const { backups, errors } = await findBackups(deps, { volume, destination: "", selects }, signal);
     // The newest backup may be in the destination that cannot be read.

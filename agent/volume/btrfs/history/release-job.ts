@@ -1,4 +1,4 @@
-// The handler of the job that snapshots volumes before a release.
+// The handler of the job that snapshots volumes before a release, or for the copies of `--data-from`.
 
 import { assert } from "../../../../proto/base/assert.ts";
 import { invalid } from "../../../../proto/base/errors.ts";
@@ -14,7 +14,7 @@ export function snapshotHandler(deps: HistoryDeps & { readonly volumes: LocalVol
   return {
     async run({ job: { work }, signal }) {
       assert(work?.$case === "snapshot", "the job is a snapshot");
-      const { id, volumes: names } = work.value;
+      const { id, isForCopy, volumes: names } = work.value;
       if (!isSnapshotId(id)) throw invalid(`invalid snapshot ID ${JSON.stringify(id.slice(0, 80))}`);
       const sized = await volumes.sized();
       const homes = volumes.named().flatMap((record) => {
@@ -22,7 +22,7 @@ export function snapshotHandler(deps: HistoryDeps & { readonly volumes: LocalVol
         const isHome = names.includes(record.name) && copyOf(record).state === "active";
         return isHome && pool !== undefined ? [[record.name, pool] as const] : [];
       });
-      await takeSnapshots(deps, { homes: new Map(homes), id, kind: "release" }, signal);
+      await takeSnapshots(deps, { homes: new Map(homes), id, kind: isForCopy ? "timed" : "release" }, signal);
       return { snapshotId: id };
     },
   };

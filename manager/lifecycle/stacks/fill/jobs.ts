@@ -30,7 +30,7 @@ export function beginSnapshots(turn: Turn, { volumes }: DataFill): readonly Fill
   const byNode = Map.groupBy(live, ({ source }) => source?.nodeId ?? "");
   for (const [nodeId, group] of byNode) {
     const names = group.map(({ from }) => from);
-    const work = { $case: "snapshot", value: { id, volumes: names } } as const;
+    const work = { $case: "snapshot", value: { id, volumes: names, isForCopy: true } } as const;
     if (names.length > 1) createJob(tx, { id: newId(), ownerId: ownerOf(turn), volume: names[0] ?? "", nodeId, work });
   }
   return volumes.map((volume) => {
