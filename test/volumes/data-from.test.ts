@@ -53,6 +53,8 @@ function up(stack: string, node: string, ...flags: string[]): string[] {
   return ["up", "-f", file, "-p", stack, ...flags];
 }
 
+const trashed = async (): Promise<string[]> => (await lab.run("trash", "ls", "-q")).split("\n").filter(Boolean).sort();
+
 const FROM = ["--data-from", "production"];
 
 test("a plain volume without a backup fails the deploy before it changes anything", async () => {
@@ -104,10 +106,15 @@ test("a refresh whose node restarts during the scrub repeats it on a fresh copy"
   await lab.start("w1");
   assert.match(await refreshed, /copying again/);
   assert.equal(read("w1", "pr-7_data", "log"), "half\n");
+  await eventually(
+    async () => (await trashed()).length === 3 || undefined,
+    () => "the three replaced volumes to be in the trash",
+  );
   assert.equal(read("w1", "pr-7_data", "seen"), "7@example.com\n");
 });
 
 test("a failed scrub fails the deploy and leaves no copy, and an expiry deletes the others", async () => {
+  const before = await trashed();
   writeFileSync(fileOn("m1", "production_data", "broken"), "");
   const { code, stderr } = await lab.tsswarm("m1", up("pr-8", "m1", ...FROM));
   assert.match(stderr, /the scrub failed.*\n.*exited with code 3: alice@real.example/);
@@ -122,7 +129,7 @@ test("a failed scrub fails the deploy and leaves no copy, and an expiry deletes 
     () => Promise.resolve(remains().length === 0 || undefined),
     () => `the removal of ${remains().join()}`,
   );
-  assert.equal(await lab.run("trash", "ls", "-q"), "");
+  assert.deepEqual(await trashed(), before);
 });
 
 test("a volume whose home is down is copied from its replica", async () => {
