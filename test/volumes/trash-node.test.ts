@@ -44,9 +44,9 @@ test("a removed volume is listed at once, and is restored with its size", async 
 });
 
 test("only the anonymous volumes that tasks wrote to are kept", async () => {
-  const mount = ["--mount", "type=volume,target=/etc", "--anonymous-volumes", "discard"];
+  const mount = ["--mount", "type=volume,target=/bin", "--anonymous-volumes", "discard"];
   await lab.create("reader", ...QUICK, ...mount, IMAGE, "sleep", "1000");
-  await lab.create("writer", ...QUICK, ...mount, IMAGE, "sh", "-c", "echo mine > /etc/file; exec sleep 1000");
+  await lab.create("writer", ...QUICK, ...mount, IMAGE, "sh", "-c", "echo mine > /bin/file; exec sleep 1000");
   for (const name of ["reader", "writer"]) await lab.untilRunning(name, 1);
   await run(`run --rm -v /data ${IMAGE} touch /data/file`);
   await lab.remove("reader", "writer");
