@@ -102,9 +102,11 @@ export function createVolumeHandlers(volumes: LocalVolumes, clusterOf: () => Clu
       const { listVolumeSnapshots } = await import("./btrfs/listing.ts");
       return { snapshots: await listVolumeSnapshots(await volumes.sized(), name, signal) };
     },
-    removeVolumeSnapshot: async (request, { signal }) => {
+    removeVolumeSnapshot: async (request, { caller, signal }) => {
       const { removeVolumeSnapshot } = await import("./btrfs/listing.ts");
-      await removeVolumeSnapshot(await volumes.sized(), request, signal);
+      const trash = volumes.trash.list();
+      await removeVolumeSnapshot(await volumes.sized(), { ...request, remover: removerOf(caller) }, signal);
+      await reportRemovals(trash, signal);
       return {};
     },
     pruneVolumes: async function* ({ all, filters }, { caller, signal }) {

@@ -1,10 +1,14 @@
-// Lists a volume's snapshots for users, and deletes the kept ones on request.
+// Lists a volume's snapshots for users, and moves the kept ones to the trash on request.
 
 import { notFound, preconditionError } from "../../../proto/base/errors.ts";
 import type { VolumeSnapshot } from "../../../proto/gen/local.ts";
 import { kindOf } from "../backends.ts";
 import { copyOf } from "../record.ts";
+import type { Disposal } from "../trash/entry.ts";
+import { trashSnapshot } from "../trash/replaced.ts";
 import type { LockedVolume, StoredVolume } from "../types.ts";
+import { addToHistory } from "./history/entries.ts";
+import { spaceOf } from "./image.ts";
 import type { SizedVolumes } from "./sized-volumes.ts";
 import { idOf } from "./snapshots.ts";
 import { dataIn } from "./subvolumes.ts";
@@ -26,7 +30,7 @@ export function listVolumeSnapshots(
 
 export function removeVolumeSnapshot(
   sized: SizedVolumes,
-  { id, name }: { readonly name: string; readonly id: string },
+  { id, name, remover }: Pick<Disposal, "remover"> & { readonly name: string; readonly id: string },
   signal: AbortSignal,
 ): Promise<void> {
   const remove = async ({ save }: LockedVolume): Promise<void> => {
@@ -40,7 +44,12 @@ export function removeVolumeSnapshot(
       throw preconditionError(
         `snapshot ${id} of volume ${name} is used for replication, and is deleted when it is no longer needed`,
       );
-    await pool.delete(snapshot.dir);
+    if (sized.deps.isMember?.() === true) {
+      const replaced = { id, sizeBytes: (await spaceOf(pool.dir)).usedBytes };
+      await trashSnapshot(sized, { volume, remover, snapshot: replaced });
+      const info = { id, kind: "replaced", createdAtMs: snapshot.createdAtMs } as const;
+      await pool.editing.run(() => addToHistory(pool, snapshot.dir, info), signal);
+    } else await pool.delete(snapshot.dir);
     await pool.sync(signal);
     const copy = copyOf(volume.record);
     const hasOwnData = snapshots.some((each) => each.kind === "kept" && each !== snapshot) || (await pool.hasLive());

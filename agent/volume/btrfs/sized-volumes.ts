@@ -36,6 +36,8 @@ export interface SizedDeps extends PoolDeps {
   readonly copies: VolumeCopies;
   readonly staging: VolumeStaging;
   readonly trash: NodeTrash;
+  /** As in CatalogOptions. */
+  readonly isMember?: () => boolean;
 }
 
 const KEPT_REPORTED_MAX = 8;

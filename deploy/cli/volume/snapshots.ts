@@ -24,7 +24,7 @@ export function addSnapshotsCommand(command: Command, context: Context): void {
     .argument("<volume>")
     .option("--format <string>", FORMAT_HELP)
     .option("-q, --quiet", "Only display snapshot IDs")
-    .option("--rm <string>", "Delete the kept snapshot with this ID on this node")
+    .option("--rm <string>", "Move the kept snapshot with this ID on this node to the trash")
     .action(async (name: string, options: ListOptions & { readonly rm?: string }) => {
       if (options.rm === undefined) {
         const { snapshots, warnings } = await listSnapshots(context, name);

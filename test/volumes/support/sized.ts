@@ -31,6 +31,8 @@ export class SizedNode {
   readonly image: string;
   readonly #clock: Clock;
   #stop = new AbortController();
+  /** Only a node in a cluster has a trash. */
+  isMember = false;
   volumes!: LocalVolumes;
 
   constructor(clock: Clock, dir: string = mkdtempSync(join(tmpdir(), "tsswarm-sized-"))) {
@@ -64,7 +66,13 @@ export class SizedNode {
     this.#stop.abort();
     const { signal: stopped } = (this.#stop = new AbortController());
     const sleep: Clock["sleep"] = (ms, until) => this.#clock.sleep(ms, AbortSignal.any([until, stopped]));
-    this.volumes = new LocalVolumes({ dir: this.dir, clock: { ...this.#clock, sleep }, random, logger });
+    this.volumes = new LocalVolumes({
+      dir: this.dir,
+      clock: { ...this.#clock, sleep },
+      random,
+      logger,
+      isMember: () => this.isMember,
+    });
     await this.volumes.open();
     await this.volumes.unmountUnused(signal);
   }
