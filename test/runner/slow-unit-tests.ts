@@ -11,6 +11,7 @@ export const SLOW_UNIT_TESTS: FileList = {
   "volumes/properties.test.ts": "hundreds of random histories of services with volumes",
   "cli/everyday-properties.test.ts": "about a thousand random commands",
   "stacks/stack-deploy.test.ts": "repeats a deploy with a failure at every step",
+  "trash/lifetime.test.ts": "counts three days in minutes, and fills the trash",
   "stacks/trash.test.ts": "deploys and restores dozens of stacks, some larger than a transaction",
   "stacks/rollback-with-data-failures.test.ts": "repeats a rollback with a failure or cancellation at every step",
   "operations/conflicts.test.ts": "starts each operation during each other one",

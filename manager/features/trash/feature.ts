@@ -14,7 +14,7 @@ import { describeRow, rowsMatching, rowsOf } from "./rows.ts";
 import type { TrashDeps } from "./types.ts";
 
 export function passes({ newId }: PassBasics): StagedPasses {
-  return { expiry: [new TrashPeriodPass()], cleanup: [new VolumePurgePass(newId)] };
+  return { cleanup: [new VolumePurgePass(newId)], "trash period": [new TrashPeriodPass()] };
 }
 
 export function workers(deps: AuditDeps): readonly Worker[] {

@@ -32,6 +32,8 @@ export const STAGES = [
   // No task waits for these two, so they get the room that is left in the transaction.
   "cleanup",
   "certificates",
+  // The stages above delete what is marked here in the next run, so each purge has a commit of its own to be audited.
+  "trash period",
   // Alerts see everything above, so a failure and its alert are committed together.
   "alerts",
 ] as const;

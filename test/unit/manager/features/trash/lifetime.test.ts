@@ -77,6 +77,8 @@ test("a volume is purged after three days, whatever age its node claims, and the
   cluster.lose("a");
   pass(cluster, 1);
   assert.deepEqual([trashOf(cluster), cluster.view.volumeJobs.count()], [["a shop_data purging"], 0]);
+  cluster.run();
+  assert.equal(cluster.view.volumeJobs.count(), 0);
   cluster.bringBack("a");
   cluster.run();
   endJob(cluster, State.FAILED);
