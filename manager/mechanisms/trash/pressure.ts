@@ -15,6 +15,8 @@ const NOTICE_MS = 5_000;
 /** For one report. The node reports again while it lacks space. */
 const PURGES_MAX = 50;
 const NAMES_MAX = 5;
+/** A daily schedule, and the time that a backup takes. */
+const BACKUP_AGE_MS_MAX = 26 * 3_600_000;
 
 /** `excessBytes` is the space that the node must free, or 0. */
 export function relievePressure(tx: WriteTx, nodeId: string, excessBytes: number): void {
@@ -42,14 +44,32 @@ export function relievePressure(tx: WriteTx, nodeId: string, excessBytes: number
 export function expendableOn(view: ReadTx, nodeId: string): readonly VolumeItem[] {
   const hasDeployers = view.users.all().some(({ spec }) => spec.role === UserRole.DEPLOYER);
   const items = view.trashItems.byNode(nodeId).filter(isVolumeItem);
+  const isGuarded = ({ content }: VolumeItem): boolean => hasDeployers || content.value.remover?.isDeployer === true;
   return newestFirst(items)
     .toReversed()
     .filter((item) => !item.isPurging && item.content.value.sizeBytes !== 0 && restoreFrom(view, item) === undefined)
-    .filter((item) => existsElsewhere(view, item) || !(hasDeployers || item.content.value.remover?.isDeployer));
+    .filter((item) => !isGuarded(item) || hasHomeElsewhere(view, item) || isBackedUp(view, item));
+}
+
+/** Whether its last day has a backup that is not in the trash itself. A backup has only one of several current copies. */
+function isBackedUp(view: ReadTx, item: VolumeItem): boolean {
+  const { content, name, removedAtMs } = item;
+  const fromMs = Math.max(content.value.createdAtMs, removedAtMs - BACKUP_AGE_MS_MAX);
+  const isCurrent = (each: VolumeItem): boolean => (each.content.value.remover?.role ?? Role.CURRENT) === Role.CURRENT;
+  const hasRival = view.trashItems
+    .byName(name)
+    .filter(isVolumeItem)
+    .some((other) => other.id !== item.id && isCurrent(other) && other.removedAtMs >= fromMs);
+  if (!isCurrent(item) || hasRival || view.volumes.byName(name).some(({ meta }) => meta.createdAtMs < removedAtMs))
+    return false;
+  return view.backupStates
+    .byVolume(name)
+    .filter(({ destinationId, sizeBytes }) => sizeBytes > 0 && view.backupDestinations.get(destinationId) !== undefined)
+    .some(({ succeededAtMs }) => succeededAtMs >= fromMs && succeededAtMs <= removedAtMs);
 }
 
 /** Whether it is a replica whose home is in the trash of another node that is up. */
-function existsElsewhere(view: ReadTx, { content: { value }, name }: VolumeItem): boolean {
+function hasHomeElsewhere(view: ReadTx, { content: { value }, name }: VolumeItem): boolean {
   const { remover } = value;
   if (remover?.role !== Role.REPLICA || remover.removalId === "") return false;
   return view.trashItems

@@ -81,6 +81,7 @@ const REQUESTS: Record<string, Call[]> = {
   "a rollback with data": [["deployStack", { options: { redeploy: { data: {} } } }]],
   "the trash": [["updateCluster", { spec: { trashPeriodMs: 1_000 } }]],
   "protecting a stack": [["deployStack", { part: { isProtected: true } }]],
+  "the volume option snapshots": mount({ volumeOptions: { size: "1G", snapshots: "false" } }),
   "the mount option per-node": mount({ volumePerNode: true }),
   "multi-writer or single-copy on a bind mount": mount({ type: 0, volumeShared: true }),
 };

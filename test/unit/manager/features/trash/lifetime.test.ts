@@ -6,6 +6,9 @@ import { alerts } from "../../../../../manager/features/trash/alerts.ts";
 import { purgeTrash } from "../../../../../manager/features/trash/purge.ts";
 import { restartTrashPeriods } from "../../../../../manager/features/state-backup/restore-trash.ts";
 import { checkTrashRoom } from "../../../../../manager/mechanisms/trash/items.ts";
+import { expendableOn } from "../../../../../manager/mechanisms/trash/pressure.ts";
+import { BackupDestination, BackupState } from "../../../../../proto/gen/backups.ts";
+import { withMeta } from "../../../../../proto/model/service/stack.ts";
 import { Remover_Role as Role } from "../../../../../proto/gen/trashed-volumes.ts";
 import { User, UserRole } from "../../../../../proto/gen/users.ts";
 import { VolumeJobStatus_State as State } from "../../../../../proto/gen/volume-jobs.ts";
@@ -159,4 +162,29 @@ test("while a deployer can fill the disk, only a replica whose home is within re
     ["a shop_safe purging"],
   );
   assert.match(alertOf(cluster), /none may go early/);
+});
+
+test("a deployer's volume goes early only if a recent backup has that very data", () => {
+  const cluster = new VolumeCluster();
+  cluster.nowMs += 10 * DAY_MINUTES * MINUTE_MS;
+  const ago = (minutes: number): number => cluster.nowMs - minutes * MINUTE_MS;
+  const backups = { shop_fresh: 60, shop_old: 2 * DAY_MINUTES, shop_next: 1, shop_earlier: 60, shop_twice: 60 };
+  cluster.commit((tx) => {
+    tx.backupDestinations.create(
+      withMeta(BackupDestination.fromPartial({ id: "d1", name: "offsite", repository: {} })),
+    );
+    for (const [volume, minutes] of Object.entries(backups)) {
+      const state = { id: volume, volume, destinationId: "d1", sizeBytes: 1, succeededAtMs: ago(minutes) };
+      tx.backupStates.create(withMeta(BackupState.fromPartial(state)));
+    }
+  });
+  const entries = [...Object.keys(backups), "shop_none"].map((name, index) =>
+    aged(index + 1, name, { remover: { isDeployer: true }, createdAtMs: name === "shop_earlier" ? ago(30) : 1 }),
+  );
+  reportTrash(cluster, "b", [aged(1, "shop_twice")]);
+  reportTrash(cluster, "a", entries);
+  assert.deepEqual(
+    expendableOn(cluster.view, "a").map(({ name }) => name),
+    ["shop_fresh"],
+  );
 });
