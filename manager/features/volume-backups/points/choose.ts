@@ -13,7 +13,6 @@ import { isVolumeReplica } from "../../../../proto/model/volume/replica-health.t
 import { printStateTime, resolveVolumeTime } from "../../../../proto/model/volume/time.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import type { NodeQueryDeps } from "../../../mechanisms/calls/query-nodes.ts";
-import { ownersOf } from "../../../mechanisms/volumes/backups/users.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import type { BackupDeps } from "../types.ts";
 import { ownBackupsOf } from "./backups.ts";
@@ -86,7 +85,7 @@ export async function chooseRestorePoint(
   const stored = backups.map((backup) => ({ kind: "backup", backup }) as const);
   const best = nearest([...(snapshot === undefined ? [] : [snapshot]), ...stored], at);
   const missing = [...unreached, ...problems];
-  if (best === undefined) throw nothingAt(view, { at, volume, home, missing, points: [...snapshots, ...stored] });
+  if (best === undefined) throw nothingAt({ at, volume, home, missing, points: [...snapshots, ...stored] });
   if (missing.length === 0 || isGood || isNear(best)) return best;
   const flag = best.kind === "backup" ? `--backup ${shortBackupId(best.backup.id)}` : `--at ${best.snapshot.id}`;
   throw preconditionError(
@@ -168,7 +167,7 @@ interface Failure {
   readonly points: readonly RestorePoint[];
 }
 
-function nothingAt(view: ReadTx, { at, home, missing, points, volume }: Failure): SwarmError {
+function nothingAt({ at, home, missing, points, volume }: Failure): SwarmError {
   const [oldest] = points.toSorted((a, b) => timeOf(a) - timeOf(b));
   if (home === undefined && oldest === undefined && missing.length === 0)
     return notFound(`no node has volume ${volume}, and it has no backups: see "tsswarm trash ls"`);
@@ -177,15 +176,12 @@ function nothingAt(view: ReadTx, { at, home, missing, points, volume }: Failure)
     `volume ${volume} has no ${isPlain ? "" : "snapshot or "}backup from ${printUtc(at)} or earlier`,
     ...(missing.length === 0 ? [] : [` within reach (${missing.join("; ")})`]),
     ...(oldest === undefined ? [] : [`: the oldest is ${describePoint(oldest)}`]),
-    ...(isPlain ? [`; ${noSnapshotsText(view, volume)}`] : []),
+    ...(isPlain ? [`; ${noSnapshotsText(volume)}`] : []),
   ].join("");
   return missing.length === 0 ? notFound(text) : preconditionError(text);
 }
 
 /** Says how a plain volume gets snapshots. */
-export function noSnapshotsText(view: ReadTx, volume: string): string {
-  const [owner] = ownersOf(view, volume);
-  const mount = `source=${owner?.mount.source ?? volume},target=${owner?.mount.target ?? "PATH"},volume-opt=size=10G`;
-  const command = `tsswarm service update --mount-add ${mount} ${owner?.service.spec.name ?? "SERVICE"}`;
-  return `only a volume with a size keeps snapshots: convert ${volume} with "${command}", or set driver_opts.size in its stack file`;
+export function noSnapshotsText(volume: string): string {
+  return `only a volume with a size keeps snapshots: convert ${volume} with "tsswarm volume convert ${volume}", or set driver_opts.size in its stack file`;
 }

@@ -24,7 +24,7 @@ export async function listVolumeHistory(
   if (homes.length === 0) throw notFound(`no node has volume ${volume}: see "tsswarm trash ls" and ${backups}`);
   const histories = (await Promise.all(homes.map((home) => historiesOf(deps, { view, home }, signal)))).flat();
   if (histories.length === 0)
-    throw preconditionError(`${noSnapshotsText(view, volume)}; ${backups} lists what it can be restored from`);
+    throw preconditionError(`${noSnapshotsText(volume)}; ${backups} lists what it can be restored from`);
   const all = histories
     .filter(({ copy }) => copy.stack === (stack ?? copy.stack))
     .flatMap(({ snapshots }) => snapshots);
