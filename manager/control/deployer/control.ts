@@ -36,9 +36,8 @@ import { checkWrites, guardedStore } from "./guard.ts";
 import { admitSchedules } from "./quotas/backups.ts";
 import { type Labelled, Review, stackOf } from "./review.ts";
 import { checkNotFromDocker, deployOwnStack } from "./stack.ts";
-import { checkExec, logAccess, ownCapsules } from "./streams.ts";
+import { checkEarlierData, checkExec, logAccess, ownCapsules } from "./streams.ts";
 import { ownTrash } from "./trash.ts";
-import { checkTaskAccess } from "./changes.ts";
 import { ownVolumes } from "./volumes.ts";
 import { type RunDeps, runService } from "../../features/one-off/handlers.ts";
 import { operationHandlers } from "../../control/operations.ts";
@@ -117,12 +116,7 @@ export function deployerControl(
       const { id, spec } = service(request.ref);
       const before = { ...spec, dockerForm: undefined };
       const confineRun: RunDeps["confineRun"] = (job) => confine(job, { view, user, before }).spec;
-      // The job names no volume, so its own review would not cover the data that it gets.
-      if (request.earlier !== undefined) {
-        const review = new Review(view, user);
-        checkTaskAccess(review, spec);
-        review.finish(`read the earlier data of service ${spec.name}`);
-      }
+      if (request.earlier !== undefined) checkEarlierData(new Review(view, user), spec);
       return runService(
         { ...deps, confineRun, backupAccess: accessOf(unguarded, user) },
         { ...request, ref: id },

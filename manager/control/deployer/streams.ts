@@ -3,8 +3,9 @@
 import type { CapsulesMessage, CapsulesRequest } from "../../../proto/gen/control.ts";
 import { Mount_Type, NodeRole } from "../../../proto/gen/specs.ts";
 import { CopyOpen_Action, type StreamOpen } from "../../../proto/gen/streams.ts";
-import { type NormalizedTask, normalizeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, type NormalizedTask, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
+import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { ownsStack, requireStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
@@ -27,6 +28,15 @@ export function checkExec(review: Review, task: NormalizedTask, { kind }: Stream
   if (user.spec.limits.excludeManagers && node?.spec.role === NodeRole.MANAGER)
     review.reject("it runs on a manager, and the user is excluded from managers");
   review.finish(`enter task ${taskName(task)}`);
+}
+
+/** The job of a `service run --at` names no volume, so its own review would not cover the data that it gets. */
+export function checkEarlierData(review: Review, spec: NormalizedServiceSpec): void {
+  const { container } = spec.task;
+  // The job gets a user namespace if the user needs one.
+  const usernsMode = container.usernsMode || USERNS_PRIVATE;
+  checkTaskAccess(review, { ...spec, task: { ...spec.task, container: { ...container, usernsMode } } });
+  review.finish(`read the earlier data of service ${spec.name}`);
 }
 
 /**

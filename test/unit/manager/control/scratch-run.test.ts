@@ -2,6 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { demandsOf, volumeBytes } from "../../../../manager/control/deployer/quotas/volume-usage.ts";
+import { Review } from "../../../../manager/control/deployer/review.ts";
 import { keepScratchJobs } from "../../../../manager/features/one-off/scratch/jobs.ts";
 import { copiedVolumes } from "../../../../manager/features/one-off/scratch/mounts.ts";
 import { checkScratchRequest, scratchRun } from "../../../../manager/features/one-off/scratch/spec.ts";
@@ -84,6 +86,15 @@ test("a deployer cannot read the earlier data of a service that they could not s
   const earlier = { at: { time: { $case: "agoMs", value: 0 } }, emptyPaths: ["/srv"] } as const;
   const request = RunServiceRequest.create({ ref: "shop_web", args: ["true"], earlier });
   await assert.rejects(bench.ci.runService(request, LOCAL), { code: "PermissionDenied" });
+});
+
+test("a backup's copy counts toward a deployer's volume limit", async () => {
+  const bench = await Bench.open();
+  const { spec } = derive(bench, serviceWith({ mounts: [DATA] }));
+  const copies = [ScratchCopy.create({ stagedId: "copy1", sizeBytes: 5_000 })];
+  const oneOff = { ...spec.task.oneOff, scratch: { nodeId: "n1", copies } };
+  const demands = demandsOf(bench.fake.store.view(), { ...spec, task: { ...spec.task, oneOff } });
+  assert.equal(volumeBytes(new Review(bench.fake.store.view(), bench.user), demands), 5_000);
 });
 
 test("each copy has a volume job until the run is removed", async () => {
