@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { Project } from "../compose/support/project.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
 
 const lab = await openTestLab({ name: "rewind", workers: 1 });
 
@@ -25,7 +26,6 @@ services:
     command: [sh, -c, "echo ${version} > /data/schema; exit ${code}"]
     volumes: ["data:/data"]
     depends_on: [db]
-    deploy: { mode: replicated-job, restart_policy: { condition: none } }
   web:${common}${deploy("manager")}
     volumes: ["./site:/site"]
     environment: { VERSION: "${version}" }
@@ -46,6 +46,7 @@ async function state(): Promise<string> {
   return `${version}${await project.exec("db", "cat /data/schema /data/rows")}`.trim().replaceAll("\n", " ");
 }
 
+await project.useDeployer();
 await project.run("up");
 await write("first");
 
@@ -54,7 +55,15 @@ test("a release's snapshots take under a second, and its rollback returns code a
   const since = String(Date.now() / 1_000);
   await project.run("up");
   const lines = await lab.run("events", "--since", since, "--until", "now", "--format", "json");
-  console.log(lines.split("\n").slice(0, 12).join("\n"));
+  const events = lines
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line) as { Type: string; timeNano: number });
+  const firstMs = (type: string): number => (events.find(({ Type }) => Type === type)?.timeNano ?? NaN) / 1e6;
+  // From the deploy's acceptance to its first change of a service.
+  const addedMs = firstMs("revision") - firstMs("stack");
+  t.diagnostic(`the snapshots on two nodes added ${Math.round(addedMs)} ms`);
+  assert.ok(addedMs < 1_000, `${addedMs} ms`);
   await write("second");
   await project.exec("web", "echo edited >> /site/page");
   assert.equal(await state(), "2 2 first second");
@@ -63,11 +72,11 @@ test("a release's snapshots take under a second, and its rollback returns code a
   const refused = await project.tsswarm(["rollback", "--with-data"]);
   assert.match(refused.stderr, /shop_data: all since [^]*shop_plain: it is a plain volume[^]*add --yes/);
   assert.deepEqual([refused.code, await state()], [1, "2 2 first second"]);
-  console.log(await project.run("rollback", "--with-data", "--yes"));
+  await project.run("rollback", "--with-data", "--yes");
   assert.equal(await state(), "1 1 first");
   assert.equal(await project.exec("db", "cat /plain/rows"), "first\nsecond\n");
   assert.equal(await project.exec("web", "cat /site/page"), "old");
-  assert.match(await lab.run("trash", "ls"), /shop_data/);
+  await eventually(async () => (await lab.run("trash", "ls")).includes("shop_data") || undefined);
 });
 
 test("after two failed migrations, the data returns to before the first, although the leader restarts", async () => {
@@ -75,7 +84,6 @@ test("after two failed migrations, the data returns to before the first, althoug
   for (const version of [3, 4]) {
     project.write({ ...release(version, 1), "site/page": "old" });
     const { code, stderr } = await project.tsswarm(["up"]);
-    console.log(stderr);
     assert.match(stderr, /was rolled back[^]*"tsswarm rollback --with-data shop"/);
     assert.equal(code, 1);
   }
