@@ -13,6 +13,7 @@ export const SLOW_UNIT_TESTS: FileList = {
   "stacks/stack-deploy.test.ts": "repeats a deploy with a failure at every step",
   "trash/lifetime.test.ts": "counts three days in minutes, and fills the trash",
   "stacks/trash.test.ts": "deploys and restores dozens of stacks, some larger than a transaction",
+  "stacks/rollback-with-data.test.ts": "deploys dozens of releases",
   "stacks/rollback-with-data-failures.test.ts": "repeats a rollback with a failure or cancellation at every step",
   "operations/conflicts.test.ts": "starts each operation during each other one",
   "operations/no-leader.test.ts": "takes each operation through hours of outage",

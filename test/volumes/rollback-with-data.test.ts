@@ -69,6 +69,8 @@ test("a release's snapshots take under a second, and its rollback returns code a
   assert.equal(await state(), "2 2 first second");
   assert.match(await lab.run("releases", "shop"), /\n2 .* 2 volumes /);
 
+  const kept = await project.tsswarm(["rollback", "--with-data", "--yes", "--keep", "site"]);
+  assert.match(kept.stderr, /cannot keep "site": --with-data restores all of volume shop_dir\.site/);
   const refused = await project.tsswarm(["rollback", "--with-data"]);
   assert.match(refused.stderr, /shop_data: all since [^]*shop_plain: it is a plain volume[^]*add --yes/);
   assert.deepEqual([refused.code, await state()], [1, "2 2 first second"]);

@@ -31,6 +31,7 @@ import { User, UserRole } from "../../../proto/gen/users.ts";
 import { normalizeUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
+import { VolumeSupport } from "../../../proto/gen/objects.ts";
 
 const ROUNDS_MAX = 3_000;
 export const DATA = "shop_data";
@@ -126,7 +127,8 @@ export class RewindCluster extends BackupCluster {
   }
 
   setVersion(id: string, engineVersion: string): void {
-    this.changeNode(id, (node) => ({ ...node, description: { ...node.description, engineVersion } }));
+    const volumeSupport = VolumeSupport.create({ btrfs: true, rsync: true });
+    this.changeNode(id, (node) => ({ ...node, description: { ...node.description, engineVersion, volumeSupport } }));
   }
 
   takeSnapshot(volume: string, info: Partial<HistorySnapshot> = {}): void {
