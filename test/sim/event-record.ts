@@ -74,7 +74,10 @@ export class EventRecord {
     if (lines.length > 0) this.#entries.set(index, { atMs, author, lines: lines.join("; ") });
   }
 
-  /** Issuers, the credentials of services and the progress of jobs, replicas, expiries and upgrades are left out. */
+  /**
+   * Issuers, the credentials of services and the progress of jobs, replicas, expiries, the trash and upgrades
+   * are left out.
+   */
   #isSilent({ action, object }: StoreChange): boolean {
     if (object?.$case === "registryCredential") {
       const { deploymentId, id, serviceId } = object.value;
@@ -88,6 +91,7 @@ export class EventRecord {
         .finish()
         .join();
     else if (object?.$case === "expiration") outline = `${object.value.renewals} ${expiryStatusOf(object.value)}`;
+    else if (object?.$case === "trashItem") outline = String(object.value.isPurging);
     else if (object?.$case === "volume") {
       const { disk } = object.value;
       const refreshed = disk && { ...disk, replicatedAtMs: Math.sign(disk.replicatedAtMs) };

@@ -8,6 +8,7 @@ import type { Task } from "../../../proto/gen/objects.ts";
 import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
 import type { VolumeReport } from "../../../proto/gen/volumes.ts";
 import { type Copy, NodeDisk, reportedDisk } from "../../support/volumes/node-disk.ts";
+import { NodePast } from "../../support/volumes/node-past.ts";
 import { dataOf, isReader } from "../hosts.ts";
 import { EPOCH_MS } from "../process.ts";
 import { NodeDirectories, directoryReport } from "./node-directories.ts";
@@ -16,6 +17,7 @@ import type { BackupWorld } from "./world.ts";
 export class NodeCopies {
   readonly disk: NodeDisk;
   readonly directories: NodeDirectories;
+  readonly past: NodePast;
   readonly #nodeId: string;
   readonly #world: BackupWorld;
 
@@ -23,10 +25,12 @@ export class NodeCopies {
     this.#nodeId = nodeId;
     this.#world = world;
     const placed = ({ dataId, name }: Copy) => ({ volume: name, nodeId, dataId });
+    const nowMs = (): number => Math.floor(EPOCH_MS + world.scheduler.nowMs);
+    const peer = (id: string): NodeCopies => defined(world.nodes.get(id), "the peer").copies;
     this.disk = new NodeDisk({
-      nowMs: () => Math.floor(EPOCH_MS + world.scheduler.nowMs),
+      nowMs,
       isInUse: (name) => this.#isInUse(name),
-      peer: (id) => defined(world.nodes.get(id), "the peer").copies.disk,
+      peer: (id) => peer(id).disk,
       backupOptions: (_name, snapshotId) => {
         const backup = world.repository.list().find(({ id }) => id === snapshotId);
         if (backup === undefined) throw preconditionError("the backup does not exist");
@@ -46,14 +50,14 @@ export class NodeCopies {
       },
     });
     this.directories = new NodeDirectories(this.disk);
+    this.past = new NodePast(this.disk, { nowMs, stackOf, peer: (id) => peer(id).past });
   }
 
   reports(): readonly VolumeReport[] {
     return [...this.disk.copies.values()].map((copy) => ({
       name: copy.name,
       createdAtMs: copy.createdAtMs,
-      // Only directories and the volumes of previews have a label.
-      stack: /^pr\d+(?=_)/.exec(copy.name)?.[0],
+      stack: stackOf(copy.name),
       ...directoryReport(copy),
       disk: reportedDisk(copy),
       present: true,
@@ -77,7 +81,8 @@ export class NodeCopies {
       this.#world.checks.started(task, { volume, nodeId: this.#nodeId, dataId });
       // Shared storage has the same writes on every node, and hosts.ts checks its writers.
       if (!isReader(task) && !("device" in copy.options)) this.#world.writes?.started(task, { volume, lastWrite });
-      disk.use(copy, isReader(task) ? lastWrite : task.id);
+      if (isReader(task)) disk.use(copy);
+      else disk.use({ ...copy, content: task.spec?.container?.image }, task.id);
     }
     for (const mount of task.spec?.container?.mounts ?? []) this.directories.update(mount);
     return true;
@@ -107,7 +112,7 @@ export class NodeCopies {
     const { checks, repository, situations, writes } = this.#world;
     const before = this.disk.copies.get(volume);
     if (work?.$case === "settle") this.directories.settle(job);
-    else this.disk.run(job);
+    else this.past.run(job);
     // Once the current copy is deleted, a state from before its first report may start the task on a new volume.
     if (work?.$case === "remove" && before !== undefined && !isSpare(before)) writes?.allow({ volume, lastWrite: "" });
     if (work?.$case !== "backup") return undefined;
@@ -126,4 +131,9 @@ export class NodeCopies {
   #isInUse(name: string): boolean {
     return this.#world.hosts.usersOf(name).some(({ nodeId }) => nodeId === this.#nodeId);
   }
+}
+
+/** Apart from directories, only the volumes of these stacks have a label. */
+function stackOf(volume: string): string | undefined {
+  return /^(pr\d+|wiki|staging)(?=_)/.exec(volume)?.[0];
 }

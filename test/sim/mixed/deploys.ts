@@ -25,7 +25,7 @@ import { passwordFile } from "../../support/fixtures/password-file.ts";
 import { specOf } from "../../support/clusters/volume-cluster.ts";
 import { isGood, pick, withRelease } from "../updates/specs.ts";
 import type { Command, Feature, Leader, World } from "./feature.ts";
-import { PROJECT, STACK, WEB, stackServices } from "./stack.ts";
+import { PROJECT, STACK, STAGING, WEB, WIKI, stackServices } from "./stack.ts";
 
 export const SECRET = "app_key";
 const JOB = specOf("app_migrate", [], {
@@ -138,7 +138,7 @@ export function deploys({ fork, isFaulty, trace }: World, configure: NonNullable
 }
 
 function isDeploying(view: ReadTx): boolean {
-  return view.deployments.all().some((each) => each.stack !== PROJECT && !hasEnded(each));
+  return view.deployments.all().some((each) => ![PROJECT, STAGING, WIKI].includes(each.stack) && !hasEnded(each));
 }
 
 /** Whether the service's last update waits for a user or has given up on a slot. */

@@ -13,6 +13,7 @@ import { moves } from "./moves.ts";
 import { remedies } from "./remedies.ts";
 import { sentFiles } from "./sent-files.ts";
 import { soleWriters } from "./sole-writers.ts";
+import { undo } from "./undo.ts";
 import { updates } from "./updates.ts";
 import { upkeep } from "./upkeep.ts";
 import { previews } from "./previews.ts";
@@ -24,6 +25,7 @@ export function createFeatures(world: World): readonly Feature[] {
     ),
     hostPaths(world),
     sentFiles(world),
+    undo(world),
     ...controlFeatures(world, (view) => {
       for (const { restored } of features) restored?.(view);
     }),

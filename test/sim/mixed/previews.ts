@@ -12,7 +12,7 @@ import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
 import { singleCopy, specOf } from "../../support/clusters/volume-cluster.ts";
 import type { Command, Feature, World } from "./feature.ts";
-import { DB, REPLICATED } from "./stack.ts";
+import { DB, REPLICATED, UNDO_VOLUMES } from "./stack.ts";
 
 export function previews({ fail, seed }: World): Feature {
   const expired = new Set<string>();
@@ -40,7 +40,7 @@ export function previews({ fail, seed }: World): Feature {
     look: (view) => {
       for (const { stack } of view.expirations.all().filter(hasExpired)) expired.add(stack);
       for (const { volume, work } of view.volumeJobs.all())
-        if (work?.$case === "remove" && !expired.has(volume.replace(/_data$/, "")))
+        if (work?.$case === "remove" && !UNDO_VOLUMES.includes(volume) && !expired.has(volume.replace(/_data$/, "")))
           fail(`volume ${volume} is deleted although its stack has not expired`);
     },
     // A state restore pauses them.

@@ -16,6 +16,10 @@ export const VOLUMES: readonly string[] = [REPLICATED, "app_files", "app_index-1
 /** A second stack, whose deploys send files. */
 export const PROJECT = "blog";
 export const PROJECT_VOLUME = "blog_site";
+/** A stack that is removed, restored and rewound, and one that gets copies of its data. */
+export const WIKI = "wiki";
+export const STAGING = "staging";
+export const UNDO_VOLUMES: readonly [string, string] = ["wiki_data", "staging_data"];
 
 export function stackServices(): readonly NormalizedServiceSpec[] {
   // The data changes its node, so write-checks.ts follows it instead of hosts.ts.

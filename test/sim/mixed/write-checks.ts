@@ -38,10 +38,11 @@ export class WriteChecks {
     for (const { id, status } of view.nodes.all())
       if (status.state === NodeStatus_State.DOWN)
         for (const task of view.tasks.byNode(id)) this.#unreachable.add(task.id);
-    for (const { id, phase, volume } of view.volumeRestores.all()) {
+    for (const { deploymentId, id, phase, volume } of view.volumeRestores.all()) {
       if (phase !== VolumeRestore_Phase.COMPLETE || this.#restores.has(id)) continue;
       this.#restores.add(id);
-      this.#expected.set(volume, [id]);
+      // Only the restores of `--data-from` name a deployment, and their source has a scrub.
+      this.#expected.set(volume, [deploymentId === undefined ? id : `${id} (scrubbed)`]);
     }
   }
 

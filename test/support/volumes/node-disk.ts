@@ -33,6 +33,8 @@ export interface Copy extends VolumeRecord {
   readonly dataId: string;
   /** Identifies the last write. It is marked in a copy that was taken while a container used the volume. */
   readonly lastWrite: string;
+  /** What a test has stored in the volume. Unlike the two above, it is the same after a restore. */
+  readonly content?: string | undefined;
   /** What the node reports besides the copy's state, such as its size. */
   readonly details: Partial<VolumeDisk>;
 }
