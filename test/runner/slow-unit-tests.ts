@@ -11,6 +11,7 @@ export const SLOW_UNIT_TESTS: FileList = {
   "volumes/properties.test.ts": "hundreds of random histories of services with volumes",
   "cli/everyday-properties.test.ts": "about a thousand random commands",
   "stacks/stack-deploy.test.ts": "repeats a deploy with a failure at every step",
+  "trash/properties.test.ts": "weeks of random commands that destroy data, and the restores of all of it",
   "trash/lifetime.test.ts": "counts three days in minutes, and fills the trash",
   "stacks/trash.test.ts": "deploys and restores dozens of stacks, some larger than a transaction",
   "stacks/rollback-with-data.test.ts": "deploys dozens of releases",

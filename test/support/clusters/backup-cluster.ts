@@ -52,8 +52,8 @@ export class BackupCluster extends EpochCluster {
   #count = 0;
 
   /** It has the destination "disk". */
-  static async open(t: TestContext): Promise<BackupCluster> {
-    const cluster = new BackupCluster();
+  static async open<T extends BackupCluster>(this: new () => T, t: TestContext): Promise<T> {
+    const cluster = new this();
     for (const { id } of cluster.view.nodes.all()) cluster.setRestic(id, true);
     cluster.newLeader();
     t.after(() => cluster.#term.abort());

@@ -15,6 +15,7 @@ import {
   type VolumeDisk,
   VolumeDisk_State,
   type VolumeHomeResponse,
+  type VolumeReport,
 } from "../../../proto/gen/volumes.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
@@ -109,6 +110,7 @@ export class EpochCluster extends VolumeCluster {
         hasData: disk.state !== REPLICA || disk.replicatedAtMs > 0,
         shared: false,
         createdAtMs: this.createdAtMsOf(id),
+        directory: this.directoryOf(id),
         stack: this.stacks.get(id.slice(nodeId.length + 1)),
         disk: disk.state === ACTIVE && disk.epoch + disk.capacityBytes === 0 ? undefined : disk,
       }));
@@ -120,6 +122,16 @@ export class EpochCluster extends VolumeCluster {
   /** The creation time that a copy's node reports. */
   createdAtMsOf(_id: string): number | undefined {
     return undefined;
+  }
+
+  /** The project's directory that a copy's node reports it to hold. */
+  directoryOf(_id: string): VolumeReport["directory"] {
+    return undefined;
+  }
+
+  /** Throws a SwarmError if the job fails. */
+  runOnNode(job: NormalizedVolumeJob): void {
+    this.disks.on(job.nodeId).run(job);
   }
 
   #works(nodeId: string): boolean {
@@ -155,7 +167,7 @@ export class EpochCluster extends VolumeCluster {
         assert.notEqual(before?.state, ACTIVE, `a replica overwrites ${id}`);
     } else if (work?.$case === "retire" && before !== undefined && before.epoch < work.value.epoch)
       assert.ok(["", work.value.lineage].includes(before.lineage), `${id} is retired within its lineage`);
-    const error = errorOf(() => this.disks.on(nodeId).run(job));
+    const error = errorOf(() => this.runOnNode(job));
     if (work?.$case === "remove" && error === "") {
       const report = { name: volume, removed: true, present: false, hasData: false, shared: false };
       this.commit((tx) => storeReports(tx, nodeId, [report]));
