@@ -58,6 +58,8 @@ export function copyOf({ copy }: VolumeRecord): CopyState {
 
 /** The subdirectory that containers mount. */
 export const DATA = "_data";
+/** In a volume's directory: the volume as it was before a renewal (renew.ts). */
+export const EARLIER = "earlier";
 export const RECORD_FILE = "volume.json";
 
 export function isAnonymous({ labels }: VolumeRecord): boolean {

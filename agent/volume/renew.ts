@@ -10,8 +10,8 @@ import { kindOf } from "./backends.ts";
 import type { VolumeCatalog } from "./catalog.ts";
 import { exists, isEmpty } from "./content.ts";
 import { ORIGIN_LABEL } from "./image-files.ts";
-import { DATA, type VolumeRecord, createVolumeDir, readVolume } from "./record.ts";
-import { EARLIER, RENEWAL_LABEL, type StagedCopies } from "./staging.ts";
+import { DATA, EARLIER, type VolumeRecord, createVolumeDir, readVolume } from "./record.ts";
+import { RENEWAL_LABEL, type StagedCopies } from "./staging.ts";
 import type { Renewal, Sharing, StoredVolume } from "./types.ts";
 
 interface Deps {

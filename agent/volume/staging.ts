@@ -13,14 +13,12 @@ import { checkVolumeName } from "../../proto/model/volume/volume.ts";
 import { isExternal } from "./backends.ts";
 import { type Fate, type VolumeCatalog, creationError } from "./catalog.ts";
 import { exists, isEmpty } from "./content.ts";
-import { type VolumeRecord, createVolumeDir, readVolume, writeRecord } from "./record.ts";
+import { EARLIER, type VolumeRecord, createVolumeDir, readVolume, writeRecord } from "./record.ts";
 import { checkSpace } from "../../proto/base/disk-space.ts";
 import { withPurgeHint } from "./trash/hint.ts";
 import type { StagedElsewhere, StoredVolume, VolumeStaging, VolumeTemplate } from "./types.ts";
 
 export const STAGED = ".staged";
-/** In a volume's directory: the volume as it was before a renewal (renew.ts). */
-export const EARLIER = "earlier";
 /** The IDs of the service and of the renewal that the data belongs to, separated by a space. */
 export const RENEWAL_LABEL = "tsswarm.anonymous.renewal";
 /** In a staged copy: its data is in the file system of the volume that it replaces (btrfs/in-place/). */

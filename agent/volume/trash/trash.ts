@@ -3,13 +3,17 @@
 
 import { link, mkdir, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import type { Clock } from "../../../proto/base/clock.ts";
 import { unlessDiskFull } from "../../../proto/base/disk-full.ts";
 import { syncDirectory } from "../../../proto/base/durable.ts";
 import { hasErrno, notFound } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import type { Notifier } from "../../../proto/base/notifier.ts";
 import { namesIn } from "../../../proto/base/optional-files.ts";
+import type { Random } from "../../../proto/base/random.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import type { CatalogOptions, VolumeCatalog } from "../catalog.ts";
+import type { VolumeBackends } from "../backends.ts";
 import { exists } from "../content.ts";
 import { RECORD_FILE } from "../record.ts";
 import type { StoredVolume } from "../types.ts";
@@ -17,18 +21,34 @@ import { type Disposal, ORIGINAL_RECORD, type Trashed, entryName, readEntry } fr
 
 export const TRASH = ".trash";
 
+interface TrashOptions {
+  /** The directory of the volumes. */
+  readonly dir: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+/** As in VolumeCatalog. */
+interface Catalog {
+  readonly backends: VolumeBackends;
+  readonly changed: Notifier;
+  readonly discard: (path: string) => Promise<void>;
+  readonly cleared: () => Promise<void>;
+}
+
 export class NodeTrash {
   readonly dir: string;
   /** The space that purging an entry frees, once usage.ts has measured it. */
   readonly sizes: WeakMap<Trashed, number> = new WeakMap();
-  readonly #options: CatalogOptions;
-  readonly #catalog: VolumeCatalog;
+  readonly #options: TrashOptions;
+  readonly #catalog: Catalog;
   /** By ID. Taken after the locks of the volume and of the staged copy. */
   readonly #lock = new KeyedLock();
   #entries: readonly Trashed[] = [];
   #purges = 0;
 
-  constructor(options: CatalogOptions, catalog: VolumeCatalog) {
+  constructor(options: TrashOptions, catalog: Catalog) {
     this.dir = join(options.dir, TRASH);
     this.#options = options;
     this.#catalog = catalog;

@@ -9,8 +9,7 @@ import { isExternal, kindOf } from "../backends.ts";
 import { countContents } from "../backup/contents.ts";
 import { exists } from "../content.ts";
 import { isSpare } from "../copy-rules.ts";
-import { DATA, RECORD_FILE, type VolumeRecord, copyOf } from "../record.ts";
-import { EARLIER } from "../staging.ts";
+import { DATA, EARLIER, RECORD_FILE, type VolumeRecord, copyOf } from "../record.ts";
 import type { StoredVolume, VolumeBackend } from "../types.ts";
 
 interface Question {
