@@ -85,6 +85,18 @@ test("the service's options change the number of replicas and grow the volume, a
   assert.equal(isPrunable(cluster, "c"), false);
 });
 
+test("a replica may skip the trash only while its home's node is ready", () => {
+  const cluster = running();
+  const superseded = (nodeId: string): readonly string[] => {
+    const node = cluster.view.nodes.get(nodeId);
+    assert.ok(node);
+    return neededVolumes(cluster.view, node, ["data"]).superseded;
+  };
+  assert.deepEqual([superseded("a"), superseded("b")], [[], ["data"]]);
+  cluster.lose("a");
+  assert.deepEqual(superseded("b"), []);
+});
+
 test("a replica is replaced after a drain, downtime or failures, and kept until the new one is complete", () => {
   const causes: readonly ((cluster: EpochCluster) => void)[] = [
     (cluster) => cluster.setAvailability("b", NodeSpec_Availability.DRAIN),
