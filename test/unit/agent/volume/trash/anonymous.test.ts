@@ -5,7 +5,12 @@ import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { PER_MOUNT_MAX, PER_NODE_MAX, surplusAnonymous } from "../../../../../agent/volume/trash/anonymous.ts";
+import {
+  LONG_LIVED_MS,
+  PER_MOUNT_KEPT,
+  PER_NODE_MAX,
+  surplusAnonymous,
+} from "../../../../../agent/volume/trash/anonymous.ts";
 import { fileSystemNow } from "../../../../../agent/volume/untouched.ts";
 import { spinUntil } from "../../../../support/time/spin-until.ts";
 import { TrashNode, signal } from "./support/node.ts";
@@ -40,11 +45,24 @@ test("a crash loop leaves only a few, and never displaces that of a task that ra
     writeFileSync(join(dir, "file"), id);
   };
   await start("long");
-  for (const id of ["a", "b", "c", "d"]) await start(id);
+  for (const id of "abcdefg") await start(id);
   await sleep(TICK_MS);
-  for (const id of ["a", "b", "long", "c", "d"]) await node.volumes.forget(id, signal);
-  await spinUntil(() => node.volumes.trash.list().length === PER_MOUNT_MAX && !node.volumes.trash.isPurging);
+  for (const id of ["a", "b", "long", ..."cdefg"]) await node.volumes.forget(id, signal);
+  await spinUntil(() => node.volumes.trash.list().length <= 2 * PER_MOUNT_KEPT && !node.volumes.trash.isPurging);
   assert.match(node.trash().join(), / long\b/);
+});
+
+test("the removal of a service keeps its running task's, and those of all tasks that ran for long", () => {
+  const surplusOf = (stepMs: number): readonly string[] => {
+    const entries = Array.from({ length: 8 }, (_, index) => ({
+      id: String(index),
+      removedAtMs: 8 * stepMs,
+      record: { createdAtMs: index * stepMs, containerId: "c", slotMount: "db.1 /data" },
+    }));
+    return surplusAnonymous(entries as never).map(({ id }) => id);
+  };
+  assert.deepEqual(surplusOf(1_000), ["3", "4"]);
+  assert.deepEqual(surplusOf(LONG_LIVED_MS), []);
 });
 
 test("all slots together are limited too, and named volumes do not count", () => {
