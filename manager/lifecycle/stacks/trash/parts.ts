@@ -9,6 +9,7 @@ import { addFile, currentVersion } from "../../../mechanisms/secret-store/stored
 import type { Store } from "../../../persistence/store/store.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { contentsOf } from "../../services/trash/contents.ts";
+import { usesTrash } from "../../services/trash/copies.ts";
 import { putVariables } from "../variables/record.ts";
 import { withRemovedVariables } from "./variables.ts";
 
@@ -60,7 +61,9 @@ function stillTrashed(view: ReadTx, { id, name }: NormalizedTrashItem): Normaliz
   return item;
 }
 
-function takeOut(tx: WriteTx, { id }: NormalizedTrashItem): void {
+/** A stack that was created with an expiry would delete the restored content for good, so the item then stays. */
+function takeOut(tx: WriteTx, { id, stack }: NormalizedTrashItem): void {
   const item = tx.trashItems.get(id);
-  if (item !== undefined) tx.trashItems.update({ ...item, isPurging: true });
+  if (item !== undefined && usesTrash(tx, { stack, user: undefined }))
+    tx.trashItems.update({ ...item, isPurging: true });
 }

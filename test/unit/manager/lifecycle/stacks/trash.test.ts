@@ -161,6 +161,25 @@ test("a preview's expiry does not destroy the secrets and variables that it foun
   assert.deepEqual(cluster.listed().toSorted(), ["secret shop_key", "variables shop/variables"]);
 });
 
+test("restoring a secret or variables into a preview does not let its expiry destroy them", async () => {
+  const cluster = await Cluster.after();
+  const spec = FileSpec.create({ name: "shop_old", labels: { [STACK_LABEL]: "shop" } });
+  await cluster.control.createFile({ kind: FileKind.SECRET, spec, data: Buffer.from("old") }, LOCAL);
+  await cluster.control.removeFile({ kind: FileKind.SECRET, ref: "shop_old" }, LOCAL);
+  await cluster.variables({ A: "1" });
+  await cluster.variables(null);
+  const restoreBoth = async (): Promise<void> => {
+    for (const ref of ["shop_old", "shop/variables"]) await cluster.restorePart(ref);
+    assert.deepEqual([cluster.content("shop_old"), await cluster.variables()], ["old", { A: "1" }]);
+  };
+  await cluster.deploy(release(1), { expiresMs: 60_000 });
+  await restoreBoth();
+  cluster.until(() => cluster.fake.view.expirations.count() === 0);
+  assert.equal(cluster.content("shop_old"), "");
+  await restoreBoth();
+  assert.deepEqual(cluster.listed(), []);
+});
+
 test("an upgrade keeps a deployer from removing a stack, but not an admin", async () => {
   const bench = await Bench.open();
   const { fake } = bench;
