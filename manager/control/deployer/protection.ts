@@ -39,9 +39,10 @@ function destructionsOf(view: ReadTx, event: StoreEvent): readonly Destruction[]
     case "stackProtection":
       return of(event.object.stack, event.action === "remove" && "ending the protection");
     case "deployment": {
-      const { fill, isRemoval: removesStack, stack } = event.object;
-      const refilled = fill?.volumes.find(({ overwrites }) => overwrites);
-      return of(stack, isNew && (removesStack ? "removing it" : refilled && `overwriting volume ${refilled.name}`));
+      // A large deployment takes several transactions, and a rejection of the last would leave it half stored.
+      const { fill, isRemoval: removesStack, rewind, stack } = event.object;
+      const volume = rewind?.volumes[0] ?? fill?.volumes.find(({ overwrites }) => overwrites)?.name;
+      return of(stack, isNew && (removesStack ? "removing it" : volume && `overwriting volume ${volume}`));
     }
     case "deploymentStep": {
       const { deploymentId, kind, name, service } = event.object;

@@ -58,6 +58,14 @@ test("a deploy needs the name to fill a volume that has data, but not an empty o
   await fill(false);
 });
 
+test("a rollback with data needs the name before any of it is stored", async () => {
+  const bench = await Bench.open();
+  await deploy(bench, stackOf(["web"], true));
+  const deployment = withMeta(Deployment.fromPartial({ id: "d1", stack: "shop", rewind: { volumes: ["shop_data"] } }));
+  const stored = protectingStore(bench.fake.store, []).update((tx) => tx.deployments.create(deployment));
+  await assert.rejects(stored, NEEDS_NAME);
+});
+
 test("the protection lasts while the trash has something of the stack", async () => {
   const bench = await Bench.open();
   const { fake } = bench;
