@@ -39,7 +39,7 @@ export function addUp(command: Command, context: Context): void {
         "missing",
       ]),
     )
-    .option("-V, --renew-anon-volumes", "Delete the data of anonymous volumes, which start again from the image")
+    .option("-V, --renew-anon-volumes", "Replace the data of anonymous volumes with the image's files")
     .option("--remove-orphans", "Remove services that are not in the Compose file or its enabled profiles")
     .option("--replace <list>", "Replace the cluster's copy of a path in a writable bind with the local one", collect)
     .action(async (flags: ProjectFlags & { readonly keep?: readonly string[]; readonly wait?: boolean }) => {
@@ -62,7 +62,9 @@ export function addDown(command: Command, context: Context): void {
   addFileOptions(addProjectOptions(command), [])
     .option("-d, --detach", "Do not wait for stack removal")
     .option("-y, --yes", "Do not ask before ending the backups or replicas of data in use")
-    .addOption(new Option("-v, --volumes", "Also delete the file's named and anonymous volumes").conflicts("detach"))
+    .addOption(
+      new Option("-v, --volumes", "Also move the file's named and anonymous volumes to the trash").conflicts("detach"),
+    )
     .addOption(new Option("--remove-orphans", "Remove all of the stack's services, which is the default").hideHelp())
     .action(async (flags: ProjectFlags & { readonly volumes?: boolean; readonly yes?: boolean }) => {
       // An unset variable in a script must not select the default project.

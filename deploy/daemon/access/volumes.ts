@@ -39,7 +39,7 @@ export function deployerVolumes(
     const hosts = hostsWithCopy(volumes, name);
     if (hosts.length > 1)
       throw preconditionError(
-        `remove ${name}: the volume has copies on ${shortList(hosts, HOSTS_MAX)}: "tsswarm volume rm --cluster ${name}" deletes them all`,
+        `remove ${name}: the volume has copies on ${shortList(hosts, HOSTS_MAX)}: "tsswarm volume rm --cluster ${name}" removes them all`,
       );
   };
   return {

@@ -55,6 +55,6 @@ export function choicesByVolume(
 export function replacementText({ paths, services, volume }: Replacement): WarningText {
   return asWarning(
     "deletion-requested",
-    `Replacing ${paths.join(", ")} deletes what the services have written there in volume ${volume}, and restarts ${services.join(", ")}.`,
+    `Replacing ${paths.join(", ")} moves what the services have written there in volume ${volume} to the trash, and restarts ${services.join(", ")}.`,
   );
 }

@@ -152,8 +152,8 @@ function reportConflicts({ scope, source, volume }: Directory, zones: Zones, con
     scope.obstacles.add(
       source.at,
       `${path} has files that changed both here and in volume ${volume.name} (${shortList(names.map(textOf), FILES_SHOWN_MAX)}): ` +
-        `to deploy without any of its local changes, add --keep ${word}; to use the local files and delete all that the ` +
-        `services have written there, add --replace ${word}; unless it is a database, name single files with either flag instead`,
+        `to deploy without any of its local changes, add --keep ${word}; to use the local files and move all that the ` +
+        `services have written there to the trash, add --replace ${word}; unless it is a database, name single files with either flag instead`,
     );
   }
 }

@@ -12,8 +12,7 @@ import type { ActionHandler } from "../handler.ts";
 import { readService } from "../target.ts";
 import { allServices } from "./list.ts";
 
-const LOST =
-  "its settings, revisions and logs, and the files that its tasks wrote outside named volumes and bind mounts";
+const LOST = "its logs, and the files that its tasks wrote outside volumes and bind mounts";
 
 export const REMOVE_SERVICE: ActionHandler<RemoveServiceAction> = {
   writes: ["removeService"],
@@ -28,8 +27,12 @@ export const REMOVE_SERVICE: ActionHandler<RemoveServiceAction> = {
     const sidecars = (await allServices(client)).filter(
       ({ spec: { labels, task } }) => task.networkOf?.service === name && labels[STACK_LABEL] === stack,
     );
+    const undo =
+      stack === undefined
+        ? "Its settings and revisions are deleted too, so this cannot be rolled back."
+        : `A rollback of stack ${stack} brings it back. With its last service, a stack goes to the trash, unless it was created with an expiry.`;
     return {
-      loss: { name, text: `Removing ${name} deletes ${LOST}. This cannot be rolled back.` },
+      loss: { name, text: `Removing ${name} deletes ${LOST}. ${undo}` },
       changes: [
         `- service ${name}`,
         ...sitesOf(spec).map((site) => `- route ${site}`),

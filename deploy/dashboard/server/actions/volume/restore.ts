@@ -117,7 +117,7 @@ async function planReplacement(client: OperationClient, action: VolumeAction, ba
     dependsOn: [isLost, hasData, copy?.origin],
     loss: {
       name: volume,
-      text: `The current data of ${volume}${where}, with everything written since ${sinceText(backup.createdAtMs, client)}.`,
+      text: `The current data of ${volume}${where}, with everything written since ${sinceText(backup.createdAtMs, client)}. It goes to the trash, from which "tsswarm trash restore" brings it back.`,
     },
   };
 }

@@ -109,8 +109,8 @@ test("a replacement needs a writable bind, a confirmation and a local directory,
     assert.equal(code, expected);
   };
   await ends("other --yes", 1, /writable binds, or a path in one \(\.\/db\)/);
-  await ends("db/", 1, /deletes what the services have written there in volume shop_dir\.db.*add --yes/s);
-  await ends("db --yes --plan", 0, /deletes what the services have written there in volume shop_dir\.db/);
+  await ends("db/", 1, /moves what the services have written there in volume shop_dir\.db.* to the trash.*add --yes/s);
+  await ends("db --yes --plan", 0, /moves what the services have written there in volume shop_dir\.db/);
   rmSync(`${project.dir}/db`, { recursive: true });
   await ends("db --yes", 1, /no such local directory/);
   assert.deepEqual(project.cluster.fake.view.deployments.all(), deployments);
