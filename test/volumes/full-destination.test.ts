@@ -31,7 +31,8 @@ const until = (what: string, holds: () => boolean | Promise<boolean>): Promise<t
     { stepMs: 500 },
   );
 
-let period = Math.floor(Date.now() / PERIOD_MS);
+// restic uses the real clock, and retention leaves backups from before their schedule, so this starts in the past.
+let period = Math.floor(Date.now() / PERIOD_MS) - 1;
 
 /** Writes and returns new data, and skips to the schedule's next time. */
 async function nextPeriod(): Promise<Buffer> {
