@@ -53,7 +53,7 @@ export function fillLines({ before, fill }: DataEvent, { quiet }: { readonly qui
   ];
   const progress: Partial<Record<Phase, string>> = {
     [Phase.COPYING]: fill.retries === 0 ? "copying" : "copying again, because a node restarted",
-    [Phase.SCRUBBING]: "scrubbing",
+    ...(fill.scrubs.length > 0 && { [Phase.SCRUBBING]: "scrubbing" }),
     [Phase.DONE]: "done",
   };
   const state = quiet || filled.length === 0 ? undefined : progress[fill.phase];
