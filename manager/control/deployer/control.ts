@@ -43,6 +43,8 @@ import { type RunDeps, runService } from "../../features/one-off/handlers.ts";
 import { operationHandlers } from "../../control/operations.ts";
 import { scopedOperations } from "../scope/operations.ts";
 import { protectingStore } from "./protection.ts";
+import { requireUnprotected } from "../../mechanisms/calls/protected-stacks.ts";
+import { isOneOff } from "../../../proto/model/service/one-off.ts";
 
 /** `typedNames` are the protected stacks that the user has confirmed for this call. */
 export function deployerControl(
@@ -70,6 +72,9 @@ export function deployerControl(
     requireStack(user, request.stack);
     return request;
   };
+  // A removal first stores copies for the trash, so it is rejected before them, and not only in its last transaction.
+  const checkRemoval = (name: string | undefined, what: string): void =>
+    requireUnprotected(view, { stack: name ?? "", what: `removing ${what}` }, typedNames);
   const confined = async <Response extends { readonly warnings: readonly WarningText[] }>(
     { before, spec }: { readonly spec: ServiceSpec | undefined; readonly before?: NormalizedService | undefined },
     { signal }: CallContext,
@@ -110,7 +115,9 @@ export function deployerControl(
       // A failed `service create` must leave nothing behind, even in a protected stack.
       const removing =
         request.undoesCreate === true ? createControl({ ...given, store: guardedStore(given.store, user) }) : control;
-      return removing.removeService({ ...request, ref: service(request.ref).id }, context);
+      const { id, spec } = service(request.ref);
+      if (removing === control && !isOneOff(spec)) checkRemoval(stackOf(spec), `service ${spec.name}`);
+      return removing.removeService({ ...request, ref: id }, context);
     },
     runService: async (request, context) => {
       const { id, spec } = service(request.ref);
@@ -151,13 +158,21 @@ export function deployerControl(
     createFile: control.createFile,
     updateFile: async (request, context) => control.updateFile(file(request), context),
     setFile: async (request, context) => control.setFile(file(request), context),
-    removeFile: async (request, context) => control.removeFile(file(request), context),
+    removeFile: async (request, context) => {
+      const noun = fileKindName(request.kind);
+      const { id, spec } = own(findFile(seen, noun, request.ref));
+      checkRemoval(stackOf(spec), `${noun} ${spec.name}`);
+      return control.removeFile({ ...request, ref: id }, context);
+    },
 
     deployStack: (requests, context) => deployOwnStack({ deps, user }, requests, context),
     async *replicateFiles(request, context) {
       yield* control.replicateFiles(stack(request), context);
     },
-    removeStack: async (request, context) => control.removeStack(stack(request), context),
+    removeStack: async (request, context) => {
+      checkRemoval(stack(request).stack, "it");
+      return control.removeStack(request, context);
+    },
     cancelDeployment: async (request, context) => control.cancelDeployment(stack(request), context),
     getStackVersions: async (request, context) => control.getStackVersions(stack(request), context),
     async *exportRelease(request, context) {

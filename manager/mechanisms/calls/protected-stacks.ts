@@ -1,5 +1,5 @@
 // The rule for protected stacks. It prevents accidents and is no access control, because any deployer of a stack can
-// type its name. Admins are exempt, so only manager/control/deployer/protection.ts applies it.
+// type its name. Admins are exempt, so only manager/control/deployer/ applies it.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { because } from "../../../proto/base/reason.ts";
