@@ -137,8 +137,8 @@ test("a plain volume offers only its own backups, also those from before a resto
   const own = backUp(40);
   backUp(30, { stack: "shop_eu" });
   backUp(25, { clusterId: "other" });
-  await cluster.fails(`restore ${volume} --at 45m`, new RegExp(`oldest is backup ${own}.*service update --mount-add`));
-  await cluster.fails(`snapshots ${volume}`, /service update --mount-add source=shop_data.*volume backups/);
+  await cluster.fails(`restore ${volume} --at 45m`, new RegExp(`oldest is backup ${own}.*volume convert`));
+  await cluster.fails(`snapshots ${volume}`, /volume convert shop_data.*volume backups/);
   for (const _ of [1, 2]) assert.match(await cluster.ok(`restore ${volume} --at 10m`), new RegExp(`backup ${own}`));
   await cluster.fails(`restore ${volume} --at 45m`, new RegExp(`oldest is backup ${own}`));
 });
