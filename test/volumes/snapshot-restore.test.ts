@@ -49,6 +49,18 @@ test("a restore in place keeps newer snapshots, can be undone, and reaches a rep
   assert.deepEqual(readdirSync(join(home.path, "pool/staged")), []);
 });
 
+test("a replica that is restored from its own history keeps its newest data in the trash", async (t) => {
+  const [home, replica] = [await SizedNode.home(t), await SizedNode.start(t)];
+  for (const text of ["old", "new"]) {
+    home.write("file", text);
+    await replica.pull(home);
+  }
+  await restore(replica, { id: (await historyOf(replica))[0]?.id ?? assert.fail("no history"), epoch: 2 });
+  assert.equal(replica.read("file"), "old");
+  await restore(replica, { trashEntryId: lastEntry(replica), epoch: 3 });
+  assert.equal(replica.read("file"), "new");
+});
+
 test("a restore that is given up, or finds the volume in use, changes nothing", async (t) => {
   const [node, id] = await changed(t);
   await assert.rejects(stage(node, { id: "0".repeat(12), epoch: 2 }), /no longer has snapshot/);

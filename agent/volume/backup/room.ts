@@ -10,7 +10,7 @@ import { printBytes } from "../../../proto/base/units.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { sizeOption, sizedOptions } from "../../../proto/model/volume/sized.ts";
 import { RESIZED_BYTES_MIN } from "../btrfs/image.ts";
-import type { SizedVolumes } from "../btrfs/sized-volumes.ts";
+import type { SizedPools } from "../btrfs/types.ts";
 import { DATA } from "../record.ts";
 import type { StoredVolume, VolumeStaging, VolumeTemplate } from "../types.ts";
 import { countContents } from "./contents.ts";
@@ -20,9 +20,11 @@ const STEP_BYTES = 64 * 2 ** 20;
 const ENTRY_BYTES = 4_096;
 const MARGIN = 1.1;
 
+type FillInPlace = (filling: Filling, signal: AbortSignal) => Promise<Filled | undefined>;
+
 export interface RoomDeps {
   readonly staging: VolumeStaging;
-  readonly sized: () => Promise<Pick<SizedVolumes, "emptyStaged" | "fillInPlace" | "pool">>;
+  readonly sized: () => Promise<SizedPools & { readonly fillInPlace: FillInPlace }>;
 }
 
 export interface Filling {

@@ -14,31 +14,16 @@ import { exists, isEmpty } from "../content.ts";
 import { checkMountable, isSpare } from "../copy-rules.ts";
 import { DATA, type VolumeRecord, copyOf } from "../record.ts";
 import { withPurgeHint } from "../trash/hint.ts";
-import type { NodeTrash } from "../trash/trash.ts";
-import type {
-  InPlaceInstall,
-  StoredVolume,
-  VolumeBackend,
-  VolumeCopies,
-  VolumeStaging,
-  WithSnapshot,
-} from "../types.ts";
+import type { InPlaceInstall, StoredVolume, VolumeBackend, WithSnapshot } from "../types.ts";
 import { listHistory } from "./history/entries.ts";
 import { IMAGE, createImage, imageBytes, isMountPoint, poolOf, spaceOf } from "./image.ts";
 import { settleNext } from "./in-place/next.ts";
 import { createLive, deleteLive, keepLive, promote, snapshotLive } from "./live.ts";
-import { Pool, type PoolDeps } from "./pool.ts";
+import { Pool } from "./pool.ts";
 import { Sender } from "./sender.ts";
 import { idOf } from "./snapshots.ts";
 import { dataIn } from "./subvolumes.ts";
-
-export interface SizedDeps extends PoolDeps {
-  readonly copies: VolumeCopies;
-  readonly staging: VolumeStaging;
-  readonly trash: NodeTrash;
-  /** As in CatalogOptions. */
-  readonly isMember?: () => boolean;
-}
+import type { SizedDeps } from "./types.ts";
 
 const KEPT_REPORTED_MAX = 8;
 const NEW = "new";

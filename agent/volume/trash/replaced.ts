@@ -7,7 +7,7 @@ import { writeAtomic } from "../../../proto/base/durable.ts";
 import { hasErrno, notFound } from "../../../proto/base/errors.ts";
 import { listHistory } from "../btrfs/history/entries.ts";
 import { IMAGE, attachImage, poolOf } from "../btrfs/image.ts";
-import type { SizedVolumes } from "../btrfs/sized-volumes.ts";
+import type { SizedPools } from "../btrfs/types.ts";
 import { dataIn } from "../btrfs/subvolumes.ts";
 import { packList, unpackList } from "../carried-list.ts";
 import { writeRecord } from "../record.ts";
@@ -16,7 +16,7 @@ import { type Disposal, type ReplacedSnapshot, SNAPSHOT_FILE, type Trashed } fro
 
 /** Call it before the snapshot joins the history, because `tidyPool` deletes one that has no entry. */
 export async function trashSnapshot(
-  { deps: { staging, trash } }: SizedVolumes,
+  { deps: { staging, trash } }: SizedPools,
   {
     remover,
     snapshot,
@@ -44,7 +44,7 @@ export async function trashSnapshot(
 
 /** Calls `read` with the entry's files. The volume may have the same file system mounted, so nothing is written to it. */
 export async function withTrashedFiles<T>(
-  sized: SizedVolumes,
+  sized: SizedPools,
   { entry, signal }: { readonly entry: Trashed; readonly signal: AbortSignal },
   read: (dir: string) => Promise<T>,
 ): Promise<T> {

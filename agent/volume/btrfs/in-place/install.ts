@@ -6,20 +6,20 @@ import { basename, join } from "node:path";
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import { dropOutdatedList, packList, unpackList } from "../../carried-list.ts";
 import { isSpare } from "../../copy-rules.ts";
-import { type CopyState, copyOf } from "../../record.ts";
+import { type CopyState, type VolumeRecord, copyOf } from "../../record.ts";
 import { trashSnapshot } from "../../trash/replaced.ts";
 import type { InPlaceInstall } from "../../types.ts";
 import { addToHistory } from "../history/entries.ts";
 import { newSnapshotId } from "../history/take.ts";
 import { snapshotLive } from "../live.ts";
 import type { Pool } from "../pool.ts";
-import type { SizedVolumes } from "../sized-volumes.ts";
+import type { SizedPools } from "../types.ts";
 import { hasSubvolume, snapshotSubvolume } from "../subvolumes.ts";
 import { NEXT, settleNext } from "./next.ts";
 import { STAGED, borrowSomeRoom, noteRoom, roomAfterReplacing } from "./room.ts";
 
 /** The volume is locked and idle. Opening it afterwards completes the change. */
-export async function installInPlace(sized: SizedVolumes, install: InPlaceInstall, signal: AbortSignal): Promise<void> {
+export async function installInPlace(sized: SizedPools, install: InPlaceInstall, signal: AbortSignal): Promise<void> {
   const { copy, save, staged, volume } = install;
   const { record } = volume;
   const pool = await sized.pool(volume, signal);
@@ -34,8 +34,8 @@ export async function installInPlace(sized: SizedVolumes, install: InPlaceInstal
   await pool.sync(signal);
   const list = await packList(staged);
   if (list !== undefined) await unpackList(list, volume);
-  // The current copy has all that a spare one had, except for its kept snapshots, which stay.
-  if (!isSpare(record) && (await pool.hasLive())) await keepReplaced(sized, { ...install, pool }, signal);
+  const old = await newestData(pool, record);
+  if (old !== undefined) await keepReplaced(sized, { ...install, pool, old }, signal);
   const restored = { ...record, labels: staged.record.labels, copy };
   await save(restored);
   await dropOutdatedList(volume, restored);
@@ -53,20 +53,35 @@ function prepareNext(
   }, signal);
 }
 
+interface OldData {
+  readonly dir: string;
+  /** Until when it was the volume's data, unless it still is. */
+  readonly untilMs?: number;
+}
+
+/** A spare copy is restored when the home is lost, so its data may be the newest that is left. */
+async function newestData(pool: Pool, record: VolumeRecord): Promise<OldData | undefined> {
+  const { newerEpoch = 0 } = copyOf(record);
+  if (await pool.hasLive()) return { dir: pool.live, ...(isSpare(record) && { untilMs: newerEpoch * 1_000 }) };
+  const received = (await pool.snapshots()).findLast(({ kind }) => kind === "received");
+  return received && { dir: received.dir, untilMs: received.createdAtMs };
+}
+
 function keepReplaced(
-  sized: SizedVolumes,
-  { pool, remover, volume }: InPlaceInstall & { readonly pool: Pool },
+  sized: SizedPools,
+  { old, pool, remover, volume }: InPlaceInstall & { readonly pool: Pool; readonly old: OldData },
   signal: AbortSignal,
 ): Promise<void> {
   const { clock, random, trash } = sized.deps;
   return pool.withTemporary(async (dir) => {
-    await snapshotLive(pool, dir, signal);
+    if (old.dir === pool.live) await snapshotLive(pool, dir, signal);
+    else await pool.withReserve(() => snapshotSubvolume({ from: old.dir, to: dir, isReadOnly: true }, signal), signal);
     const bytes = await roomAfterReplacing(pool);
     await noteRoom(pool, { dir, bytes }, signal);
     const snapshot = { id: newSnapshotId({ random }), sizeBytes: Math.min(bytes, pool.capacityBytes) };
     const entry = await trashSnapshot(sized, { volume, snapshot, remover });
     try {
-      await addToHistory(pool, dir, { id: snapshot.id, kind: "replaced", createdAtMs: clock.now() });
+      await addToHistory(pool, dir, { id: snapshot.id, kind: "replaced", createdAtMs: old.untilMs ?? clock.now() });
       await borrowSomeRoom(pool, signal);
       await pool.sync(signal);
     } catch (error) {

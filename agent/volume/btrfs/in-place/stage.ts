@@ -12,7 +12,7 @@ import { IN_POOL } from "../../staging.ts";
 import type { LockedVolume, VolumeTemplate } from "../../types.ts";
 import { run } from "../commands.ts";
 import type { Pool } from "../pool.ts";
-import type { SizedVolumes } from "../sized-volumes.ts";
+import type { SizedPools } from "../types.ts";
 import { dataIn } from "../subvolumes.ts";
 import { STAGED, borrowRoom, noteRoom } from "./room.ts";
 
@@ -26,7 +26,7 @@ interface Staging {
 
 /** Discards what an interrupted attempt left. `tidyPool` deletes the data once the staged copy is gone. */
 export async function stageInPlace(
-  sized: SizedVolumes,
+  sized: SizedPools,
   { create, pool, stagedId, template }: Staging,
   signal: AbortSignal,
 ): Promise<Filled> {
@@ -48,7 +48,7 @@ export async function stageInPlace(
  * node has no such volume with a size.
  */
 export async function fillInPlace(
-  sized: SizedVolumes,
+  sized: SizedPools,
   filling: Filling,
   parent: AbortSignal,
 ): Promise<Filled | undefined> {
