@@ -84,6 +84,8 @@ function skippedText(cause: Cause, source: string): string {
     [Cause.SHARED]: "is not filled: it is external or shared",
     [Cause.PER_NODE]: "is not filled: each node has its own",
     [Cause.NOT_SCRUBBED]: `is not filled: no scrub of ${source} covers it`,
+    [Cause.OTHER_FILES]: `is not filled: it gets this project's files, which differ from those of ${source}`,
+    [Cause.NO_BACKUP]: `is not filled: it is anonymous, and ${source} has no backup of it`,
   };
   return texts[cause];
 }

@@ -62,6 +62,7 @@ export function pairVolumes(
     const cause = whyNeverWritten(view, { name, uses, target });
     unpaired.delete(from ?? name);
     if (cause !== undefined || from === undefined) skipped.push({ name, cause: cause ?? Cause.NOT_IN_SOURCE });
+    else if (hasOtherFiles(view, { from, uses })) skipped.push({ name, cause: Cause.OTHER_FILES });
     else pairs.push({ name, from, uses, hasData: hasData(view, name) });
   }
   return { pairs, skipped: [...skipped, ...[...unpaired].map((name) => ({ name, cause: Cause.NOT_IN_TARGET }))] };
@@ -113,6 +114,15 @@ function whyNeverWritten(
     return Cause.SHARED;
   const hasOneCopy = uses.some(({ mount, service }) => affectsPlacement(service.spec, mount));
   return hasOneCopy && !isTemplate(name) ? undefined : Cause.PER_NODE;
+}
+
+/** A copy has the files that the source was sent, so the target would run the source's code in place of its own. */
+function hasOtherFiles(view: ReadTx, { from, uses }: Pick<Pair, "from" | "uses">): boolean {
+  const sent = currentCopies(view, from)[0]?.directory?.content;
+  return uses.some(({ mount }) => {
+    const files = mount.volumeSeed?.files;
+    return files !== undefined && files.sizeBytes !== 0 && files.content !== sent;
+  });
 }
 
 function isOwnMount(mount: Mount, stack: string): boolean {

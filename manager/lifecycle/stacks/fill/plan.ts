@@ -11,6 +11,7 @@ import {
 } from "../../../../proto/gen/data-fills.ts";
 import type { NodeNeeds } from "../../../../proto/gen/volumes.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
+import { isNamedAnonymous } from "../../../../proto/model/volume/anonymous.ts";
 import { checkName } from "../../../mechanisms/validation/names.ts";
 import { liveServiceNamed } from "../../../persistence/store/lookups.ts";
 import type { Draft } from "../plan/draft.ts";
@@ -67,15 +68,16 @@ export async function planFill(deps: FillDeps, draft: Draft, request: FillReques
   if (paired.pairs.length > 0 && !paired.pairs.some(isAllowed)) fillLimits?.requireWaiver();
   checkCount(paired.pairs);
   const now = clock.now();
-  const sourceOf = (volume: string): ReturnType<typeof chooseSource> =>
-    chooseSource(real, { stack, volume, now, newestBackup }, signal);
+  const sourceOf = (volume: string, isAnonymous = false): ReturnType<typeof chooseSource> =>
+    chooseSource(real, { stack, volume, now, isAnonymous, newestBackup }, signal);
   const copies: Copying[] = [];
   for (const pair of paired.pairs) {
     if (pair.hasData && !refreshes) skip(pair, Cause.HAS_DATA);
     else if (!isAllowed(pair)) skip(pair, Cause.NOT_SCRUBBED);
     else {
-      const source = await sourceOf(pair.from);
-      if (source === undefined) skip(pair, Cause.NOT_IN_SOURCE);
+      const isAnonymous = pair.uses.every(({ mount }) => isNamedAnonymous(mount));
+      const source = await sourceOf(pair.from, isAnonymous);
+      if (source === undefined) skip(pair, isAnonymous ? Cause.NO_BACKUP : Cause.NOT_IN_SOURCE);
       else copies.push({ ...pair, source });
     }
   }

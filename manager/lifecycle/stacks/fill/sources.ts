@@ -27,10 +27,12 @@ export type NewestBackup = (
 
 interface SourceRequest extends Readonly<Record<"stack" | "volume", string>> {
   readonly now: UnixMs;
+  /** An image declared the volume, so the user may not know of it, and a missing backup is no error. */
+  readonly isAnonymous: boolean;
   readonly newestBackup: NewestBackup | undefined;
 }
 
-/** Returns undefined for a volume that has never been created. Throws FailedPrecondition, naming the fix. */
+/** Returns undefined for a volume that has never been created, or is anonymous and has no backup. Throws FailedPrecondition, naming the fix. */
 export async function chooseSource(
   view: ReadTx,
   request: SourceRequest,
@@ -49,7 +51,7 @@ export async function chooseSource(
     const { createdAtMs: atMs, destination, id } = backup;
     return FillSource.create({ kind: Kind.BACKUP, atMs, destination, id });
   }
-  if (home === undefined) return undefined;
+  if (home === undefined || request.isAnonymous) return undefined;
   throw preconditionError(
     capacityBytes > 0
       ? `volume ${volume} has no replica or backup to copy, and node ${hostOf(view, home)} cannot send it: bring that node back or upgrade it`

@@ -13,10 +13,11 @@ import {
   DataFill_Phase as Phase,
 } from "../../../../../proto/gen/data-fills.ts";
 import { VolumeSupport } from "../../../../../proto/gen/objects.ts";
-import type { Mount } from "../../../../../proto/gen/specs.ts";
+import { type Mount, MountedImage } from "../../../../../proto/gen/specs.ts";
 import { type DeployOptions, type Deployment, StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { User, UserRole } from "../../../../../proto/gen/users.ts";
 import { VolumeJobStatus_State } from "../../../../../proto/gen/volume-jobs.ts";
+import { FILES_ENTRY } from "../../../../../proto/model/image/project-files.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
 import { newestFeatureOf } from "../../../../../proto/model/request-features.ts";
 import { DeploymentState, STACK_LABEL, hasEnded } from "../../../../../proto/model/service/stack.ts";
@@ -262,4 +263,18 @@ test("an older leader never gets the request, and an older node never gets a cop
   const { send, setVersion } = await open(t, { db: [{ data: SIZED }, { constraints: ["node.id==a"] }] });
   setVersion("c", "0.4.0");
   await assert.rejects(send("pr", { db: [{ data: {} }, { constraints: ["node.id==c"] }] }, FROM), /host-c is too old/);
+});
+
+test("a directory with other project files is not filled, so the target runs its own code", async (t) => {
+  const { send } = await open(t, { db: [{ data: SIZED, app: SIZED, uploads: SIZED }] });
+  const seed = (sizeBytes: number): Partial<Mount> => ({
+    volumeSeed: MountedImage.fromPartial({
+      digest: `sha256:${"a".repeat(64)}`,
+      subpath: FILES_ENTRY,
+      files: { path: "./app", content: "b".repeat(64), stack: "pr", sizeBytes },
+    }),
+  });
+  const { fill } = await send("pr", { db: [{ data: {}, app: seed(10), uploads: seed(0) }] }, { ...FROM, dryRun: true });
+  assert.deepEqual(fill?.volumes.map(({ from }) => from).sort(), ["prod_data", "prod_uploads"]);
+  assert.deepEqual(fill.skipped, [{ name: "pr_app", cause: Cause.OTHER_FILES }]);
 });
