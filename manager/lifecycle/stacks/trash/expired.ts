@@ -5,13 +5,13 @@ import { FILE_KIND_NAMES } from "../../../../proto/model/secrets/files.ts";
 import type { NormalizedExpiry } from "../../../../proto/model/service/expiry.ts";
 import type { KindAndObject } from "../../../persistence/store/events.ts";
 import { belongsTo } from "../../services/ownership/stack-members.ts";
-import { trashedStackOf } from "../../services/trash/contents.ts";
+import { contentsOf, trashedStackOf } from "../../services/trash/contents.ts";
 import { ONE_REMOVAL_MS, addCopy, addItem, hasCopy, usesTrash } from "../../services/trash/copies.ts";
 import { fileObjects } from "../../services/trash/file.ts";
 import { describeSet, stackObjects } from "../../services/trash/stack-objects.ts";
 import { goesAsWhole } from "../../services/trash/stack.ts";
 import { type Turn, write } from "../rollout/turn.ts";
-import { trashVariables } from "./variables.ts";
+import { hasAllVariables, trashVariables } from "./variables.ts";
 
 type Run = Pick<Turn, "limit" | "newId" | "tx">;
 
@@ -38,10 +38,14 @@ export function trashExpired(run: Run, { id, stack }: NormalizedExpiry): void {
     }
 }
 
-/** Call it while the expiry still exists. A stack that has just gone to the trash has its variables with it. */
+/** Call it while the expiry still exists. A stack that has just gone to the trash may have its variables with it. */
 export function trashExpiredVariables({ newId, tx }: Run, stack: string): void {
   const isInStack = tx.trashItems
     .byStack(stack)
-    .some((item) => trashedStackOf(item)?.part === "" && tx.atMs - item.removedAtMs < ONE_REMOVAL_MS);
+    .filter((item) => trashedStackOf(item)?.part === "" && !item.isPurging)
+    .some(
+      (item) =>
+        tx.atMs - item.removedAtMs < ONE_REMOVAL_MS && hasAllVariables(tx, { stack, removed: contentsOf(tx, item) }),
+    );
   if (!isInStack) trashVariables(tx, { newId, stack, user: undefined, variables: undefined });
 }

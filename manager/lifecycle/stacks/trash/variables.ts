@@ -61,6 +61,15 @@ export function withRemovedVariables(
   return { values };
 }
 
+/** Whether the removed stack has every value that the stack stores now. */
+export function hasAllVariables(
+  view: ReadTx,
+  { removed, stack }: { readonly removed: ReadTx; readonly stack: string },
+): boolean {
+  const earlier = storedIn(removed, stack);
+  return [...storedIn(view, stack)].every(([name, value]) => earlier.get(name) === value);
+}
+
 function storedIn(view: ReadTx, stack: string): Entries {
   const stored = variablesOf(view, stack);
   return entriesOf(stored && VariableSet.decode(stored.values));

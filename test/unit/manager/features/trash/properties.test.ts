@@ -75,11 +75,12 @@ async function run(t: TestContext, seed: number, trace: string[]): Promise<reado
         },
       );
     cluster.losesLeader = () => false;
+    const isExempt = ledger.previews.delete(stack);
     const lost = ledger.losses.filter((loss) => loss.command === name && !before.includes(loss));
     trace.push(`${user}: ${name} on ${stack} at ${cluster.nowMs}: ${outcome}, ${lost.length} removed`);
     if (name in HARMLESS) assert.deepEqual(lost, []);
     if (name in ADMIN_ONLY && user === "deployer") assert.match(outcome, /^PermissionDenied/);
-    else if (outcome === "done" && (lost.length > 0 || !(name in DESTRUCTIVE)))
+    else if (outcome === "done" && (lost.length > 0 || isExempt || !(name in DESTRUCTIVE)))
       seen.push(name in DESTRUCTIVE ? `${user}: ${name}` : name);
     const early = random.float() < 0.3 ? pick(random, ledger.losses) : undefined;
     if (early !== undefined) await check(early);

@@ -180,6 +180,17 @@ test("restoring a secret or variables into a preview does not let its expiry des
   assert.deepEqual(cluster.listed(), []);
 });
 
+test("a preview's expiry keeps the variables that were set after the stack of its name was removed", async () => {
+  const cluster = await Cluster.after(release(1));
+  await cluster.remove();
+  await cluster.variables({ A: "1" });
+  cluster.pass(1);
+  await cluster.deploy(release(1), { expiresMs: 60_000, variables: { revision: "request-1", variables: undefined } });
+  cluster.until(() => cluster.fake.view.expirations.count() === 0);
+  await cluster.restorePart("shop/variables");
+  assert.deepEqual(await cluster.variables(), { A: "1" });
+});
+
 test("an upgrade keeps a deployer from removing a stack, but not an admin", async () => {
   const bench = await Bench.open();
   const { fake } = bench;

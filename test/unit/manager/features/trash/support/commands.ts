@@ -83,10 +83,7 @@ export const DESTRUCTIVE: Readonly<Record<string, Command>> = {
     }
   },
   "forced expiry of a reused name": ({ calls }) => calls.removeStack(true),
-  "expiry of a preview with a reused name": async ({ calls, ledger }) => {
-    await calls.removeStack(true);
-    ledger.previews.clear();
-  },
+  "expiry of a preview with a reused name": ({ calls }) => calls.removeStack(true),
 };
 
 /** By command, the ones that give it something to do. */
@@ -105,12 +102,16 @@ export const PREPARATIONS: Readonly<Record<string, readonly Command[]>> = {
   ],
   // A preview skips the trash, but what it finds under its name or gets from the trash must not.
   "expiry of a preview with a reused name": [
+    ({ calls }) => calls.removeSecret(`${calls.stack}_key`),
+    ({ calls }) => calls.changeVariables((values) => Reflect.deleteProperty(values, "KEY")),
     down,
     ({ calls, ledger }) => {
       ledger.previews.add(calls.stack);
       return calls.up({}, { expiresMs: DAY_MS });
     },
     restoreOver,
+    ({ calls }) => calls.restoreTrash({ ref: `${calls.stack}_key` }),
+    ({ calls }) => calls.restoreTrash({ ref: `${calls.stack}/variables` }),
   ],
   "trash purge": [replaceFiles],
 };

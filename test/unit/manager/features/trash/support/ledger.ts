@@ -63,7 +63,8 @@ export class Ledger {
         if (includes(after, datum) || (datum.kind === "service" && !isWithStack)) return [];
         return [{ ...datum, command, fromMs, toMs: cluster.nowMs, untilMs: fromMs + this.periodMs }];
       });
-      this.#losses = [...this.#losses.filter((loss) => !includes(after, loss)), ...gone];
+      const owed = this.#losses.filter((loss) => !includes(after, loss) || this.#isOnLoan(loss));
+      this.#losses = [...owed, ...gone.filter((loss) => !(this.#isOnLoan(loss) && includes(owed, loss)))];
     }
   }
 
@@ -98,6 +99,11 @@ export class Ledger {
       for (const [name, value] of Object.entries(variables?.values ?? {})) add("variable", name, value, stack);
     }
     return data;
+  }
+
+  /** A secret or variable that is restored into a preview keeps the period of its first removal. */
+  #isOnLoan({ kind, stack }: Datum): boolean {
+    return this.previews.has(stack) && (kind === "secret" || kind === "variable");
   }
 }
 
