@@ -12,6 +12,7 @@ export const SLOW_UNIT_TESTS: FileList = {
   "cli/everyday-properties.test.ts": "about a thousand random commands",
   "stacks/stack-deploy.test.ts": "repeats a deploy with a failure at every step",
   "trash/properties.test.ts": "weeks of random commands that destroy data, and the restores of all of it",
+  "trash/conflicts.test.ts": "sets up two stacks with backups for each pair of operations",
   "trash/lifetime.test.ts": "counts three days in minutes, and fills the trash",
   "stacks/trash.test.ts": "deploys and restores dozens of stacks, some larger than a transaction",
   "stacks/rollback-with-data.test.ts": "deploys dozens of releases",
