@@ -12,7 +12,7 @@ import { listFiles, getFile } from "./read.ts";
 import type { Operations } from "../../operations/blockers.ts";
 
 export function passes({ newId }: PassBasics): StagedPasses {
-  return { "service specs": [new FileRollPass(newId)], cleanup: [new FileSweepPass()] };
+  return { "service specs": [new FileRollPass(newId)], cleanup: [new FileSweepPass(newId)] };
 }
 
 export function handlers(

@@ -107,6 +107,9 @@ export async function setFile(
         if (variable.id === before.id)
           checkVariableContent({ ...variable, service: spec.name }, { ...before.spec, data });
     const unchanged = hasSameContent(tx, before, content);
+    // The earlier content goes to the trash once no revision has it.
+    if (!unchanged && !isLost && noun === "secret" && remover.user !== undefined)
+      checkRoomForCopies(tx, { ...remover, stack: before.spec.labels[STACK_LABEL] });
     if (!unchanged) trash?.(tx);
     const file = unchanged ? before : addVersion(tx, noun, content);
     const warnings = noun === "secret" && !unchanged ? checkRenewal(tx, file.spec.name, tx.atMs) : [];

@@ -5,7 +5,7 @@ import type { TrashItem } from "../../../../proto/gen/trash.ts";
 import type { DeployOptions, StackSpec } from "../../../../proto/gen/stacks.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { FILE_KIND_NAMES } from "../../../../proto/model/secrets/files.ts";
-import { Action, type NormalizedDeployment } from "../../../../proto/model/service/stack.ts";
+import { Action, type NormalizedDeployment, StepKind } from "../../../../proto/model/service/stack.ts";
 import { currentVersion, hasSameContent } from "../../../mechanisms/secret-store/stored.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { belongsTo } from "../../services/ownership/stack-members.ts";
@@ -84,9 +84,13 @@ export function checkTrash(
   { draft, isPreview, user }: Pick<Remover, "user"> & { readonly draft: Draft; readonly isPreview: boolean },
 ): void {
   const { redeploy, stack, steps } = draft;
+  // A secret's earlier content goes to the trash later. An admin can always replace one that has leaked.
+  const isAdding = steps.some(
+    ({ step: { action, kind } }) =>
+      action === Action.CREATE || (user !== undefined && kind === StepKind.SECRET && action === Action.UPDATE),
+  );
   if (redeploy?.trashItemId !== undefined) restorableItem(view, { stack, trashItemId: redeploy.trashItemId });
-  else if (!isPreview && redeploy?.isRollback !== true && steps.some(({ step }) => step.action === Action.CREATE))
-    checkRoomForCopies(view, { stack, user });
+  else if (!isPreview && redeploy?.isRollback !== true && isAdding) checkRoomForCopies(view, { stack, user });
 }
 
 /** Restores the variables, the project and the settings. The rollback of the deploy undoes them like any others. */

@@ -278,6 +278,21 @@ test("the content of an unused secret and the values of variables survive being 
   assert.deepEqual(await cluster.variables(), { A: "1", B: "2", C: "3" });
 });
 
+test("a secret's content goes to the trash when later changes leave no rollback to it", async () => {
+  const cluster = await Cluster.after(release(1));
+  const name = cluster.fake.view.secrets.all()[0]?.spec.name ?? "";
+  const first = cluster.content(name);
+  let number = 1;
+  while (cluster.listed().length === 0 && number < 20) await cluster.deploy(release((number += 1)));
+  assert.deepEqual(cluster.listed(), [`secret ${name}`]);
+  assert.ok(number > 10, "the trash gets nothing that a rollback can bring back");
+  const id = cluster.items()[0]?.id ?? "";
+  await cluster.remove();
+  assert.deepEqual(cluster.listed().toSorted(), [`secret ${name}`, "stack shop"]);
+  await cluster.restorePart(id);
+  assert.equal(cluster.content(name), first);
+});
+
 test("a deployer restores only their own stacks, completely and under their present grants", async () => {
   const bench = await Bench.open();
   const idOf = (stack: string) => bench.fake.view.trashItems.byName(stack)[0]?.id;
