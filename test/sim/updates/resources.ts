@@ -22,7 +22,7 @@ export async function createResources(deps: ServiceDeps, number: number): Promis
     if (deps.random.float() > 0.4) continue;
     const name = `${noun}-${number}`;
     if (noun === "network") await createNetwork(deps, { spec: NetworkSpec.create({ name }) });
-    else await createFile(deps, { kind: KINDS[noun], spec: FileSpec.create({ name }), data: Buffer.from(name) });
+    else await createFile(deps, { kind: KINDS[noun], spec: FileSpec.create({ name }), data: Buffer.from(name) }, LOCAL);
     uses[noun] = name;
   }
   return uses;
@@ -37,7 +37,7 @@ export function resourcesOf({ container, networks }: NormalizedTaskSpec): readon
 }
 
 export async function removeResource(deps: ServiceDeps, { noun, id }: Resource): Promise<void> {
-  await (noun === "network" ? removeNetwork(deps, id) : removeFile(deps, { kind: KINDS[noun], ref: id }));
+  await (noun === "network" ? removeNetwork(deps, id) : removeFile(deps, { kind: KINDS[noun], ref: id }, LOCAL));
 }
 
 /** Updates the services that use the secret. */

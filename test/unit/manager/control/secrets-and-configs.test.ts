@@ -40,7 +40,7 @@ class Site extends FakeCluster {
   }
 
   add(spec: Partial<FileSpec>, text: string, kind: FileKind = FileKind.SECRET): Promise<unknown> {
-    return createFile(this.deps, { kind, spec: FileSpec.create(spec), data: Buffer.from(text) });
+    return createFile(this.deps, { kind, spec: FileSpec.create(spec), data: Buffer.from(text) }, LOCAL);
   }
 
   async set(text: string): Promise<boolean> {
@@ -164,7 +164,7 @@ test("versions are removed when no service can roll back to them, and all are re
   site.removeService(id);
   site.settle();
   assert.deepEqual(site.versions(), [13]);
-  await removeFile(site.deps, DB);
+  await removeFile(site.deps, DB, LOCAL);
   site.newLeader();
   site.settle();
   assert.equal(site.view.fileVersions.count(), 0);
@@ -175,14 +175,14 @@ test("a secret in use cannot be removed, and no service rolls back to a removed 
   await site.serve();
   const other = await site.serve({ name: "api" });
   await assert.rejects(
-    removeFile(site.deps, DB),
+    removeFile(site.deps, DB, LOCAL),
     refusal("InvalidArgument", "secret 'db' is in use by the following services: api, web"),
   );
   site.removeService(other);
   await site.change({ spec: webSpec(), canary: 1 });
-  await assert.rejects(removeFile(site.deps, DB), /service: web \(until its update is complete\)$/);
+  await assert.rejects(removeFile(site.deps, DB, LOCAL), /service: web \(until its update is complete\)$/);
   await site.change({ spec: webSpec({ image: "web:2" }) });
-  await removeFile(site.deps, DB);
+  await removeFile(site.deps, DB, LOCAL);
   await assert.rejects(site.change({ rollbackTo: 1 }), /secret not found: db/);
 });
 

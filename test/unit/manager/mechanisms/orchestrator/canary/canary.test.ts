@@ -188,7 +188,7 @@ test("a new version of a secret restarts the canary instead of promoting it", as
   const cluster = new CanaryCluster();
   const deps = { store: cluster.fake.store, random: seededRandom(2), members: () => [] };
   const kind = FileKind.SECRET;
-  await createFile(deps, { kind, spec: FileSpec.create({ name: "db" }), data: Buffer.from("one") });
+  await createFile(deps, { kind, spec: FileSpec.create({ name: "db" }), data: Buffer.from("one") }, LOCAL);
   const secrets = [FileReference.create({ name: "db" })];
   await cluster.create(routed, replicas(2), (spec) =>
     withTask({ container: { ...spec.task.container, secrets } })(spec),
