@@ -2,13 +2,17 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import { listHistory } from "../../agent/volume/btrfs/history/entries.ts";
 import { HistoryKeeper } from "../../agent/volume/btrfs/history/keeper.ts";
+import { takeSnapshots } from "../../agent/volume/btrfs/history/take.ts";
+import { takeTimedSnapshots } from "../../agent/volume/btrfs/history/timed.ts";
 import { snapshotHandler } from "../../agent/volume/btrfs/history/release-job.ts";
+import { snapshotSubvolume } from "../../agent/volume/btrfs/subvolumes.ts";
+import { RetireWork } from "../../proto/gen/volume-jobs.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger } from "../../proto/base/log.ts";
 import { systemRandom as random } from "../../proto/base/random.ts";
@@ -90,6 +94,68 @@ test("a replica keeps the history through a failover, and an idle pair comes to 
   await replica.activate(2);
   await (await keeperOf(t, replica, clock)).minute();
   assert.deepEqual(await contentsOf(replica), ["one", "two", "three"]);
+});
+
+test("a replica never dates a snapshot before a write that it has", async (t) => {
+  const clock = skippingClock();
+  const [home, replica] = [await SizedNode.home(t, clock), await SizedNode.start(t, clock)];
+  // As if the home answered the request a minute late.
+  clock.skip(-MINUTE);
+  const writtenAtMs = Date.now();
+  for (const content of ["one", "two"]) {
+    home.write("file", content);
+    await replica.pull(home);
+  }
+  assert.deepEqual(await contentsOf(replica), ["one"]);
+  assert.ok((await historyOf(replica))[0].createdAtMs >= writtenAtMs);
+});
+
+test("a home that returns after a failover offers no snapshot of the time since", async (t) => {
+  const clock = skippingClock();
+  const node = await SizedNode.home(t, clock);
+  const { minute } = await keeperOf(t, node, clock);
+  node.write("file", "before");
+  await minute();
+  const epoch = Math.floor(clock.now() / 1_000) + 30;
+  node.write("file", "stale");
+  await minute();
+  const lineage = (await node.disk())?.lineage;
+  await node.volumes.copies.retire(NAME, RetireWork.create({ epoch, lineage, diverged: true }), signal);
+  assert.deepEqual(await contentsOf(node), ["before"]);
+  assert.equal(Object.keys((await node.disk())?.kept?.ids ?? {}).length, 1);
+});
+
+test("restored data gets a snapshot, even if the replaced data got one during the restore", async (t) => {
+  const clock = skippingClock();
+  const node = await SizedNode.home(t, clock);
+  const { deps, minute } = await keeperOf(t, node, clock);
+  const volume = node.volumes.copies.find(NAME);
+  const pool = await deps.sized.pool(volume, signal);
+  node.write("file", "restored");
+  const next = join(pool.root, "next", String((await node.disk())?.epoch));
+  mkdirSync(next, { recursive: true });
+  await snapshotSubvolume({ from: pool.live, to: next, isReadOnly: false }, signal);
+  node.write("file", "replaced");
+  await minute();
+  await deps.sized.open(volume, signal);
+  await minute();
+  assert.deepEqual(await contentsOf(node), ["replaced", "restored"]);
+});
+
+test("volumes that are written together end with one snapshot, even if neither has changed", async (t) => {
+  const clock = skippingClock();
+  const node = await SizedNode.home(t, clock);
+  await node.volumes.create({ name: "log", driver: "", labels: {}, options: { size: "128M" } }, signal);
+  const { deps } = await keeperOf(t, node, clock);
+  const homes = new Map();
+  for (const [index, name] of [NAME, "log"].entries()) {
+    homes.set(name, await deps.sized.pool(node.volumes.copies.find(name), signal));
+    const own = new Map([[name, homes.get(name)]]);
+    await takeSnapshots(deps, { homes: own, id: `00000000000${index}`, kind: "timed" }, signal);
+  }
+  for (let round = 0; round < 2; round++) await takeTimedSnapshots(deps, homes, signal);
+  const [data, log] = [await historyOf(node), await historyOf(node, "log")];
+  assert.deepEqual([data.length, log.length, data[1].id], [2, 2, log[1].id]);
 });
 
 test("snapshots give way to a writer that rewrites half of the volume again and again", async (t) => {

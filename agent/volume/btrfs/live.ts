@@ -30,11 +30,16 @@ export async function snapshotLive(pool: Pool, to: string, signal: AbortSignal):
   await pool.withReserve(() => snapshotSubvolume({ from: pool.live, to, isReadOnly: true }, signal), signal);
 }
 
-/** A snapshot ends its transaction, so any later write raises the generation once it is flushed. */
+/**
+ * A snapshot ends its transaction, so any later write raises the generation once it is flushed. That says nothing about
+ * a snapshot of another subvolume, such as the one that a restore has replaced.
+ */
 export async function isUnchangedSince(pool: Pool, snapshotDir: string, signal: AbortSignal): Promise<boolean> {
-  const { createdInGeneration } = await inspectSubvolume(snapshotDir, signal);
-  const isUnchanged = async (): Promise<boolean> =>
-    (await inspectSubvolume(pool.live, signal)).generation <= createdInGeneration;
+  const { createdInGeneration, parentUuid } = await inspectSubvolume(snapshotDir, signal);
+  const isUnchanged = async (): Promise<boolean> => {
+    const { generation, uuid } = await inspectSubvolume(pool.live, signal);
+    return uuid === parentUuid && generation <= createdInGeneration;
+  };
   // A busy volume has had a commit since, which saves it the flush.
   if (!(await isUnchanged())) return false;
   await pool.sync(signal);

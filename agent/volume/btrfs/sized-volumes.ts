@@ -16,6 +16,7 @@ import { DATA, type VolumeRecord, copyOf } from "../record.ts";
 import { withPurgeHint } from "../trash/hint.ts";
 import type { InPlaceInstall, StoredVolume, VolumeBackend, WithSnapshot } from "../types.ts";
 import { listHistory } from "./history/entries.ts";
+import { dropAfterFailover } from "./history/superseded.ts";
 import { IMAGE, createImage, imageBytes, isMountPoint, poolOf, spaceOf } from "./image.ts";
 import { settleNext } from "./in-place/next.ts";
 import { createLive, deleteLive, keepLive, promote, snapshotLive } from "./live.ts";
@@ -90,6 +91,7 @@ export class SizedVolumes implements VolumeBackend {
     await settleNext(pool, volume.record, signal);
     if (diverged) await keepLive(pool, { epoch, createdAtMs: this.deps.clock.now() }, signal);
     else await pool.unmountData(signal);
+    await dropAfterFailover(pool, volume.record, signal);
   }
 
   async hasKept(volume: StoredVolume, signal: AbortSignal): Promise<boolean> {

@@ -15,6 +15,8 @@ const ROOT_INODE = 256;
 
 export interface SubvolumeInfo {
   readonly uuid: string;
+  /** The UUID of the subvolume that it is a snapshot of, or "-". */
+  readonly parentUuid: string;
   /** Set by the last step of a receive, to the UUID of the original. */
   readonly receivedUuid: string | undefined;
   /** The last transaction that changed it or took a snapshot of it. */
@@ -43,6 +45,7 @@ export async function inspectSubvolume(dir: string, signal: AbortSignal): Promis
   const received = field("Received UUID");
   return {
     uuid: field("UUID"),
+    parentUuid: field("Parent UUID"),
     receivedUuid: UUID.test(received) ? received : undefined,
     generation: Number(field("Generation")),
     createdInGeneration: Number(field("Gen at creation")),

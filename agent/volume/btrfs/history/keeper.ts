@@ -27,6 +27,8 @@ export class HistoryKeeper {
   readonly #deps: KeeperDeps;
   /** By monotonic time. A pool that is missing here is due, so a new home shows the data that it began with. */
   readonly #dueMs = new WeakMap<Pool, number>();
+  /** The names of the volumes that each pool was last snapshotted with. A new group is due. */
+  readonly #groups = new WeakMap<Pool, string>();
   readonly #busy = {
     take: new WeakSet<Pool>(),
     thin: new WeakSet<Pool>(),
@@ -62,8 +64,14 @@ export class HistoryKeeper {
     for (const group of groupsOf(new Map(homes.map(({ pool, record }) => [record.name, pool])), running)) {
       const pools = [...group.values()];
       const nowMs = clock.monotonicMs();
-      if (!pools.some((pool) => nowMs >= (this.#dueMs.get(pool) ?? 0))) continue;
-      for (const pool of pools) this.#dueMs.set(pool, nowMs + SNAPSHOT_EVERY_MS - TICK_MS / 2);
+      const names = [...group.keys()].sort().join();
+      const isDue = (pool: Pool): boolean =>
+        nowMs >= (this.#dueMs.get(pool) ?? 0) || (group.size > 1 && this.#groups.get(pool) !== names);
+      if (!pools.some(isDue) || pools.some((pool) => this.#busy.take.has(pool))) continue;
+      for (const pool of pools) {
+        this.#dueMs.set(pool, nowMs + SNAPSHOT_EVERY_MS - TICK_MS / 2);
+        if (group.size > 1) this.#groups.set(pool, names);
+      }
       work.push(this.#alone("take", pools, () => takeTimedSnapshots(this.#deps, group, signal)));
     }
     for (const volume of attached) {

@@ -1,12 +1,12 @@
 // Chooses the snapshots that a volume's history no longer needs, and those that go first when space runs short. Pure.
 
+import { RELEASE_SNAPSHOT_MS } from "../../../../proto/model/service/release-data.ts";
 import type { HistoryInfo } from "./entries.ts";
 import type { Room } from "./room.ts";
 
 export const SNAPSHOT_EVERY_MS = 60_000;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
-const RELEASE_MS = 3 * DAY_MS;
 const RELEASES_MAX = 10;
 /** More than the schedule keeps, so that it applies only if the clock was set back. */
 const SNAPSHOTS_MAX = 100;
@@ -32,7 +32,7 @@ export function expiredOf<T extends HistoryInfo>(entries: readonly T[], { isCurr
   return [
     ...timed.filter((each, index) => !isNeeded(each, index)),
     ...releases.filter(
-      (each, index) => index < releases.length - RELEASES_MAX || each.createdAtMs < nowMs - RELEASE_MS,
+      (each, index) => index < releases.length - RELEASES_MAX || each.createdAtMs < nowMs - RELEASE_SNAPSHOT_MS,
     ),
   ];
 }

@@ -9,6 +9,7 @@ import { hasDeletedSubvolumes } from "../subvolumes.ts";
 import { type HistoryEntry, listHistory } from "./entries.ts";
 import { allowedCount, expiredOf, surplusOf } from "./retention.ts";
 import { type Room, isShort, roomOf } from "./room.ts";
+import { dropAfterFailover } from "./superseded.ts";
 import { FREEZE_MS_MAX, type HistoryDeps } from "./take.ts";
 
 export interface Thinned {
@@ -22,6 +23,8 @@ const FREED_MS_MAX = 2_000;
 
 /** Deleting many snapshots together stalls a busy file system, so this deletes at most one. */
 export async function thinByOne(deps: HistoryDeps, { pool, record }: Thinned, signal: AbortSignal): Promise<void> {
+  // A snapshot may have been under way while the copy was retired.
+  await dropAfterFailover(pool, record, signal);
   const moment = { nowMs: deps.clock.now(), isCurrent: copyOf(record).state !== "retired" };
   const count = allowedCount(await measure({ pool, record }));
   const choose = (entries: readonly HistoryEntry[]): readonly HistoryEntry[] =>

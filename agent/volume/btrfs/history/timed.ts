@@ -21,10 +21,10 @@ export function isSnapshotted({ name, options }: VolumeRecord, containers: reado
   return (requested.length > 0 ? requested : [options]).every(takesSnapshots);
 }
 
-/** Divides the homes into groups that no running container writes across. */
+/** Divides the homes into groups that no container writes across. One that has exited may have written since the last snapshot. */
 export function groupsOf(homes: Homes, containers: readonly Writer[]): readonly Homes[] {
   const groupOf = new Map([...homes].map((entry) => [entry[0], new Map([entry])]));
-  for (const container of containers.filter((each) => each.running() !== undefined)) {
+  for (const container of containers) {
     const joined = new Map(writtenVolumes(container).flatMap((name) => [...(groupOf.get(name) ?? [])]));
     for (const name of joined.keys()) groupOf.set(name, joined);
   }
@@ -33,9 +33,26 @@ export function groupsOf(homes: Homes, containers: readonly Writer[]): readonly 
 
 export async function takeTimedSnapshots(deps: HistoryDeps, homes: Homes, signal: AbortSignal): Promise<void> {
   const id = newSnapshotId(deps);
-  for (const pool of homes.values())
-    if (!(await pool.useAttached((until) => catchUp(deps, { id, pool }, until), signal)))
-      return takeSnapshots(deps, { homes, id: newSnapshotId(deps), kind: "timed" }, signal);
+  const [pool, ...others] = homes.values();
+  const isShown =
+    pool !== undefined && others.length === 0
+      ? await pool.useAttached((until) => catchUp(deps, { id, pool }, until), signal)
+      : await isShownTogether([...homes.values()], signal);
+  if (!isShown) await takeSnapshots(deps, { homes, id, kind: "timed" }, signal);
+}
+
+/** Only a shared ID tells a reader that the snapshots of several volumes fit together. */
+async function isShownTogether(pools: readonly Pool[], signal: AbortSignal): Promise<boolean> {
+  const ids = new Set<string | undefined>();
+  for (const pool of pools) {
+    const current = async (until: AbortSignal): Promise<string | undefined> => {
+      const newest = (await listHistory(pool)).findLast(({ kind }) => kind === "timed");
+      return newest !== undefined && (await isUnchangedSince(pool, newest.dir, until)) ? newest.id : undefined;
+    };
+    ids.add(await pool.useAttached((until) => pool.editing.run(() => current(until), until), signal));
+    if (ids.has(undefined) || ids.size > 1) return false;
+  }
+  return true;
 }
 
 /**
