@@ -15,14 +15,19 @@ import { limitedUser } from "../../../proto/model/users/permissions.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { REWOUND_VOLUMES_MAX, rewindableData } from "../../lifecycle/stacks/data/begin-rewind.ts";
 import { type RollbackChoice, chooseRollback } from "../../lifecycle/stacks/data/choose.ts";
+import type { StackData } from "../../lifecycle/stacks/data/mounts.ts";
 import { releasesOf } from "../../lifecycle/stacks/releases/history.ts";
 import type { NodeQueryDeps } from "../../mechanisms/calls/query-nodes.ts";
 import { type Operations, checkStart } from "../../operations/blockers.ts";
 import { subject } from "../../operations/source.ts";
 import type { Store } from "../../persistence/store/store.ts";
-import { type CopyHistory, historiesOf } from "../volume-backups/points/snapshots.ts";
+import { noSharedSnapshotText, sharedSnapshotId } from "../volume-backups/points/instant.ts";
+import { type CopyHistory, RESTORABLE_KINDS, historiesOf } from "../volume-backups/points/snapshots.ts";
 
 const UNCOVERED_NAMED_MAX = 20;
+
+/** By volume. */
+type Candidates = ReadonlyMap<string, readonly HistorySnapshot[]>;
 
 export interface DataRollbackDeps extends NodeQueryDeps {
   readonly store: Store;
@@ -47,8 +52,14 @@ export async function planDataRollback(
     throw preconditionError(
       `stack ${stack} has more than ${REWOUND_VOLUMES_MAX} volumes with a size: restore them with "tsswarm volume restore --at"`,
     );
-  const found = await Promise.all(
-    data.homes.map(async (home) => outcomeFor(home, await historiesOf(deps, { view, home }, context.signal), choice)),
+  const candidates = await Promise.all(
+    data.homes.map(async (home) => {
+      const histories = await historiesOf(deps, { view, home }, context.signal);
+      return [home.name, candidatesFor(home, histories, choice)] as const;
+    }),
+  );
+  const found = [...ofOneInstant(new Map(candidates), data.written, before)].map(([name, snapshots]) =>
+    outcomeFor(name, snapshots, choice),
   );
   const volumes = found.filter((each) => "snapshotId" in each);
   const uncovered = [
@@ -62,23 +73,53 @@ export async function planDataRollback(
   );
 }
 
-function outcomeFor(
+/** The snapshots that would do, the best first. */
+function candidatesFor(
   home: NormalizedVolumeCopy,
   histories: readonly CopyHistory[],
   choice: RollbackChoice,
-): RewoundVolume | UncoveredMount {
-  const { name } = home;
-  const all = histories.flatMap(({ snapshots }) => snapshots);
-  const snapshot = ownSnapshot(all, name, choice) ?? earlierSnapshot(all, choice);
+): readonly HistorySnapshot[] {
+  const all = histories.flatMap(({ snapshots }) => snapshots).filter(({ kind }) => RESTORABLE_KINDS.includes(kind));
+  const own = ownSnapshot(all, home.name, choice);
+  const candidates = [...(own === undefined ? [] : [own]), ...earlierSnapshots(all, choice)];
   // Leaving the volume out would start the earlier services on later data, although a retry may succeed.
   const problem = histories.find(
-    (each) => each.problem && (snapshot === undefined || each.copy.id === home.id),
+    (each) => each.problem && (candidates.length === 0 || each.copy.id === home.id),
   )?.problem;
   if (problem !== undefined)
-    throw preconditionError(`nothing was changed, because volume ${name} cannot be restored now: ${problem}`);
+    throw preconditionError(`nothing was changed, because volume ${home.name} cannot be restored now: ${problem}`);
+  return candidates;
+}
+
+/** Leaves the volumes that a service writes together only one snapshot, which they share. Throws if they have none. */
+function ofOneInstant(candidates: Candidates, written: StackData["written"], before: number): Candidates {
+  let groups: readonly Set<string>[] = [];
+  for (const names of written) {
+    const own = new Set(names.filter((name) => candidates.get(name)?.length));
+    const joined = groups.filter((group) => !group.isDisjointFrom(own));
+    groups = [...groups.filter((group) => !joined.includes(group)), joined.reduce((all, each) => all.union(each), own)];
+  }
+  const narrowed = groups.flatMap((group) => {
+    const names = [...group];
+    const lists = names.map((name) => candidates.get(name) ?? []);
+    const id = sharedSnapshotId(lists);
+    if (id === undefined && names.length > 0)
+      throw preconditionError(
+        `nothing was changed, because ${noSharedSnapshotText(names, `just before release ${before}`)}: if they need not match, restore each with "tsswarm volume restore VOLUME --at TIME"`,
+      );
+    return names.map((name, index) => [name, lists[index]?.filter((each) => each.id === id) ?? []] as const);
+  });
+  return new Map([...candidates, ...narrowed]);
+}
+
+function outcomeFor(
+  name: string,
+  [snapshot]: readonly HistorySnapshot[],
+  { target, undone }: RollbackChoice,
+): RewoundVolume | UncoveredMount {
   if (snapshot !== undefined)
     return { name, nodeId: snapshot.nodeId, snapshotId: snapshot.id, atMs: snapshot.createdAtMs };
-  return { name, why: `it has no snapshot from between releases ${choice.target.number} and ${choice.undone.number}` };
+  return { name, why: `it has no snapshot from between releases ${target.number} and ${undone.number}` };
 }
 
 function ownSnapshot(
@@ -91,14 +132,14 @@ function ownSnapshot(
 }
 
 /** One from before the target completed may lack the target's own migration, so it does not count. */
-function earlierSnapshot(
+function earlierSnapshots(
   all: readonly HistorySnapshot[],
   { target, undone }: RollbackChoice,
-): HistorySnapshot | undefined {
+): readonly HistorySnapshot[] {
   const untilMs = undone.snapshots?.atMs ?? undone.meta.createdAtMs;
   const sinceMs = target.endedAtMs ?? target.meta.createdAtMs;
   return all
-    .filter(({ id, kind }) => kind !== "kept" && id !== undone.snapshots?.id)
+    .filter(({ id }) => id !== undone.snapshots?.id)
     .filter(({ createdAtMs }) => sinceMs <= createdAtMs && createdAtMs <= untilMs)
-    .sort((a, b) => b.createdAtMs - a.createdAtMs)[0];
+    .sort((a, b) => b.createdAtMs - a.createdAtMs);
 }

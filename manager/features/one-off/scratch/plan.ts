@@ -1,9 +1,10 @@
 // Chooses the snapshots and backups of a `service run --at`, and the node that copies them.
 
-import { errorText, isSwarmError, preconditionError, rewrap, unlessCode } from "../../../../proto/base/errors.ts";
+import { errorText, isSwarmError, preconditionError, rewrap } from "../../../../proto/base/errors.ts";
+import { shellWord } from "../../../../proto/base/shell.ts";
 import type { EarlierData } from "../../../../proto/gen/one-off.ts";
 import type { ScratchCopy, ScratchSource } from "../../../../proto/gen/scratch-runs.ts";
-import type { VolumeTime } from "../../../../proto/gen/volume-history.ts";
+import type { HistorySnapshot, VolumeTime } from "../../../../proto/gen/volume-history.ts";
 import { newId } from "../../../../proto/model/ids.ts";
 import type { NormalizedService } from "../../../../proto/model/objects.ts";
 import { wantsToRun } from "../../../../proto/model/task/state.ts";
@@ -13,6 +14,8 @@ import { noDestinationText } from "../../../mechanisms/volumes/backups/jobs.ts";
 import { placeRestore, restoreTargetOf } from "../../../mechanisms/volumes/backups/restore-target.ts";
 import { currentCopies } from "../../../mechanisms/volumes/backups/source.ts";
 import { type PointDeps, type RestorePoint, chooseRestorePoint } from "../../volume-backups/points/choose.ts";
+import { noSharedSnapshotText, sharedSnapshotId } from "../../volume-backups/points/instant.ts";
+import { RESTORABLE_KINDS, historiesOf, selectedCopy } from "../../volume-backups/points/snapshots.ts";
 import { type CopiedVolume, copiedVolumes, emptyAdvice } from "./mounts.ts";
 
 export interface ScratchPlan {
@@ -42,9 +45,15 @@ export async function planScratch(
     const query = { volume: each.volume, stack: each.mount.volumeStack || undefined, nodeId, at };
     return { ...each, point: await chooseRestorePoint(deps, query, signal) };
   };
+  const list = async ({ mount, volume }: Choice): Promise<readonly HistorySnapshot[]> => {
+    const view = deps.store.view();
+    const home = selectedCopy(view, { volume, stack: mount.volumeStack || undefined, nodeId });
+    const histories = home === undefined ? [] : await historiesOf(deps, { view, home }, signal);
+    return histories.flatMap(({ snapshots }) => snapshots);
+  };
   const resolved = resolveVolumeTime(earlier.at, deps.clock.now());
   const at = typeof resolved === "string" ? snapshotTime(resolved) : exactTime(resolved);
-  const choices = await ofOneInstant(await chooseEach(volumes, at, choose), choose);
+  const choices = await ofOneInstant(await chooseEach(volumes, at, choose), { choose, list });
   if (choices.length === 0)
     throw preconditionError(
       `service ${service.spec.name} has no volume to copy, so it has no earlier data: leave out --at`,
@@ -79,20 +88,29 @@ async function chooseEach(volumes: readonly CopiedVolume[], at: VolumeTime, choo
   return choices;
 }
 
-/** A database and its log fit together only in snapshots with the same ID, but each volume thins its own. */
-async function ofOneInstant(choices: readonly Choice[], choose: Choose): Promise<readonly Choice[]> {
-  const sized = choices.filter(({ point }) => point.backup.capacityBytes > 0);
-  const [oldest] = sized
-    .flatMap(({ point }) => (point.kind === "snapshot" ? point.backup : []))
-    .sort((a, b) => a.createdAtMs - b.createdAtMs);
-  const places = new Set(sized.map(({ point }) => `${point.backup.id} ${point.source?.nodeId}`));
-  if (oldest === undefined || places.size === 1) return choices;
-  const rechoose = async (choice: Choice): Promise<Choice> =>
-    // Volumes that no container writes together have separate IDs.
-    (sized.includes(choice)
-      ? await choose(choice, snapshotTime(oldest.id)).catch(unlessCode("NotFound"))
-      : undefined) ?? choice;
-  return Promise.all(choices.map(rechoose));
+/** Goes back to a snapshot that all writable volumes with a size have. Throws FailedPrecondition if there is none. */
+async function ofOneInstant(
+  choices: readonly Choice[],
+  { choose, list }: { readonly choose: Choose; readonly list: (choice: Choice) => Promise<readonly HistorySnapshot[]> },
+): Promise<readonly Choice[]> {
+  const written = choices.filter(({ mount, point }) => !mount.readOnly && point.backup.capacityBytes > 0);
+  const places = new Set(written.map(({ point }) => `${point.backup.id} ${point.source?.nodeId}`));
+  const last = written.at(-1);
+  if (last === undefined || places.size === 1 || written.every(({ point }) => point.kind === "backup")) return choices;
+  const untilMs = Math.max(...written.map(({ point }) => point.backup.createdAtMs));
+  const lists = (await Promise.all(written.map(list))).map((all) =>
+    all
+      .filter(({ createdAtMs, kind }) => createdAtMs <= untilMs && RESTORABLE_KINDS.includes(kind))
+      .sort((a, b) => b.createdAtMs - a.createdAtMs),
+  );
+  const id = sharedSnapshotId(lists);
+  if (id === undefined) {
+    const names = written.map(({ volume }) => volume);
+    throw preconditionError(
+      `${noSharedSnapshotText(names, "that time or earlier")}: choose a later time, or leave one out with --empty ${shellWord(last.mount.target)}`,
+    );
+  }
+  return Promise.all(choices.map(async (each) => (written.includes(each) ? choose(each, snapshotTime(id)) : each)));
 }
 
 /** A snapshot is cloned where it is. Backups go to the same node, or else preferably to the one with the image. */

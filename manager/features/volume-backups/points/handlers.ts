@@ -5,9 +5,13 @@ import { asWarning } from "../../../../proto/base/warning.ts";
 import type { RestoreVolumeResponse } from "../../../../proto/gen/backup-control.ts";
 import type { ListVolumeHistoryResponse, RestoreVolumeAtRequest } from "../../../../proto/gen/volume-history.ts";
 import { newId } from "../../../../proto/model/ids.ts";
+import { isTemplate } from "../../../../proto/model/task/template.ts";
+import { sizedOptionsOf } from "../../../../proto/model/volume/sized.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import { findNode } from "../../../lifecycle/nodes/nodes.ts";
 import { beginVolumeRestore } from "../../../mechanisms/volumes/backups/begin-restore.ts";
+import { ownersOf } from "../../../mechanisms/volumes/backups/users.ts";
+import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { type PointDeps, chooseRestorePoint, noSnapshotsText } from "./choose.ts";
 import { historiesOf, selectedCopies } from "./snapshots.ts";
 
@@ -54,7 +58,7 @@ export async function restoreVolumeAt(
   const nodeId = nodeRef === "" ? undefined : findNode(store.view(), nodeRef).id;
   const { backup, source } = await chooseRestorePoint(deps, { volume, at, destination, nodeId }, signal);
   const overwrite = target === volume || request.overwrite;
-  return store.update((tx) =>
+  const begun = await store.update((tx) =>
     beginVolumeRestore(tx, {
       backup,
       ...(source && { source }),
@@ -69,4 +73,20 @@ export async function restoreVolumeAt(
       authorize: backupAccess?.requireRestore,
     }),
   );
+  const others = target === volume ? volumesWrittenWith(store.view(), volume) : [];
+  if (others.length === 0) return begun;
+  const time = source === undefined ? "TIME" : backup.id;
+  const commands = others.map((name) => `"tsswarm volume restore ${name} --at ${time}"`).join(" and ");
+  const text = `The service that uses volume ${volume} also writes to ${others.join(", ")}, which this does not restore. If they must match, as a database and its log do, scale the service to 0, repeat this restore, and run ${commands}.`;
+  return { ...begun, warnings: [...begun.warnings, asWarning("volume-restored-alone", text)] };
+}
+
+/** The other volumes with a size that the volume's services write to. */
+function volumesWrittenWith(view: ReadTx, volume: string): readonly string[] {
+  const names = ownersOf(view, volume)
+    .filter(({ mount }) => !mount.readOnly)
+    .flatMap(({ service }) => service.spec.task.container.mounts)
+    .filter((mount) => !mount.readOnly && !isTemplate(mount.source) && sizedOptionsOf(mount) !== undefined)
+    .map(({ source }) => source);
+  return [...new Set(names)].filter((name) => name !== volume);
 }

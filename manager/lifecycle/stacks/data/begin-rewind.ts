@@ -32,7 +32,7 @@ export function rewindableData(view: ReadTx, target: NormalizedStackVersion, byD
   const homes = data.homes.filter((home) => !foreign.includes(home));
   for (const { name: volume } of homes) checkVolumeStart(view, { kind: "restore", volume });
   const denied = foreign.map(({ name }) => [name, "it is not the stack's own, so it needs the admin role"] as const);
-  return { homes, uncovered: new Map([...data.uncovered, ...denied]) };
+  return { ...data, homes, uncovered: new Map([...data.uncovered, ...denied]) };
 }
 
 /** Returns undefined for any other deploy. Throws if the plan is invalid, or a release has followed it. */

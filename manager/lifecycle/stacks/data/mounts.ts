@@ -20,6 +20,8 @@ export interface StackData {
   readonly homes: readonly NormalizedVolumeCopy[];
   /** Why each other volume or host path cannot be taken back, by name. */
   readonly uncovered: ReadonlyMap<string, string>;
+  /** The volumes that each service writes to, except those of which each task has its own. */
+  readonly written: readonly (readonly string[])[];
 }
 
 /** `planned` are the services that the stack is about to get. Their mounts count beside those of its current ones. */
@@ -45,7 +47,12 @@ export function stackDataOf(view: ReadTx, stack: string, planned: readonly DataU
     if (why === undefined) homes.push(home);
     else uncovered.set(name, why);
   }
-  return { homes, uncovered };
+  const written = services.map(({ spec }) =>
+    dataMountsOf(spec.task.container.mounts)
+      .filter(({ readOnly, source }) => !readOnly && !isTemplate(source))
+      .map(({ source }) => source),
+  );
+  return { homes, uncovered, written };
 }
 
 function volumesOf(view: ReadTx, service: DataUser, mount: Mount): readonly string[] {
