@@ -11,6 +11,8 @@ export async function dropAfterFailover(pool: Pool, record: VolumeRecord, signal
   if (state !== "retired" || !diverged || newerEpoch === undefined) return;
   // An epoch is at least the second in which it began.
   const sinceMs = (newerEpoch + 1) * 1_000;
+  // Then the leader's clock was far behind, and the epoch does not say which snapshots came later.
+  if (sinceMs <= record.createdAtMs) return;
   await pool.editing.run(async () => {
     for (const { createdAtMs, dir, kind } of await listHistory(pool))
       if (kind === "timed" && createdAtMs >= sinceMs) await pool.delete(dir);

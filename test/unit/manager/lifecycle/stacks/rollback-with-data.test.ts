@@ -2,8 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { RunServiceRequest } from "../../../../../proto/gen/one-off.ts";
 import { Mount, Mount_Type } from "../../../../../proto/gen/specs.ts";
 import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { DATA, RewindCluster, type Shop, sized, withImage } from "../../../../support/clusters/rewind-cluster.ts";
 import { NFS, local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 
@@ -129,4 +131,21 @@ test("a deployer rolls back only their own stack, and only volumes with its labe
   cluster.settle();
   await rollBack(cluster, "", "shop");
   assert.equal(cluster.state, "schema:1 web:1 web:1");
+});
+
+test("a deployer cannot take back the data of a protected stack without its name", async () => {
+  const cluster = await after({}, {});
+  assert.equal((await cluster.tsswarm("stack protect shop")).code, 0);
+  await rejects(cluster, `${ROLLBACK} --yes`, /protected[^]*--confirm shop/, "shop");
+  assert.equal(cluster.view.volumeRestores.count(), 0);
+  await rollBack(cluster);
+  assert.equal(cluster.state, "schema:1 web:1 web:1");
+});
+
+test("a service run in progress ends before the data returns, and does not start again", async () => {
+  const cluster = await after({}, {});
+  const { jobId } = await cluster.controlOf().runService(RunServiceRequest.create({ ref: "shop_web" }), LOCAL);
+  cluster.until(() => cluster.running(jobId).length > 0);
+  await rollBack(cluster);
+  assert.deepEqual([cluster.state, cluster.running(jobId)], ["schema:1 web:1 web:1", []]);
 });
