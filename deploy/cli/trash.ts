@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { ago, humanDuration, printDecimalBytes } from "../../proto/base/units.ts";
 import type { TrashRow } from "../../proto/gen/trash-control.ts";
 import { shortTrashId } from "../../proto/model/trash.ts";
-import { trashSubject } from "../client/describe/trash.ts";
+import { trashNodes, trashSubject } from "../client/describe/trash.ts";
 import { purgeTrash } from "../client/operations/trash/purge.ts";
 import { type TrashRestoreRequest, restoreFromTrash } from "../client/operations/trash/restore.ts";
 import { listTrash } from "../client/queries/trash.ts";
@@ -99,7 +99,7 @@ async function list(context: Context, options: ListOptions & { readonly trunc: b
     By: row.author,
     Expires: expiryText(row, now),
     ExpiresAt: new Date(row.expiresAtMs).toISOString(),
-    Nodes: row.nodes.map((node) => (row.unreachableNodes.includes(node) ? `${node} (down)` : node)).join(", "),
+    Nodes: trashNodes(row).join(", "),
     Reachable: row.unreachableNodes.length === 0,
     Error: row.error,
   }));

@@ -17,7 +17,7 @@ const FILTERS: FilterTable<TrashRow> = {
 
 /** Newest first. Throws NotFound if `ref`, a name or an ID, matches nothing. */
 export async function listTrash(
-  client: OperationClient,
+  client: Pick<OperationClient, "control" | "signal">,
   { filters = [], ref = "" }: { readonly filters?: readonly Filter[]; readonly ref?: string } = {},
 ): Promise<readonly TrashRow[]> {
   const matches = compileFilters(filters, FILTERS);

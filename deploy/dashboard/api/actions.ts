@@ -6,6 +6,7 @@ import type { CancelOperationAction } from "./operations.ts";
 import type { Failure } from "./protocol.ts";
 import type { PromoteStackAction, RollbackStackAction } from "./releases.ts";
 import type { StackAction } from "./stack-files.ts";
+import type { TrashAction } from "./trash.ts";
 import type { UserAccessAction, UserEdit } from "./users.ts";
 import type { VariableAction } from "./variables.ts";
 import type { VolumeAction } from "./volumes.ts";
@@ -90,6 +91,7 @@ export type Action =
   | RollbackStackAction
   | PromoteStackAction
   | VariableAction
+  | TrashAction
   | UserEdit
   | UserAccessAction
   | VolumeAction;

@@ -17,6 +17,7 @@ import type { StackViews } from "./stacks.ts";
 import type { StatusViews } from "./status.ts";
 import type { TaskStreams, TaskViews } from "./task.ts";
 import type { TimelineStreams, TimelineViews } from "./timeline.ts";
+import type { TrashViews } from "./trash.ts";
 import type { UsageViews } from "./usage.ts";
 import type { UserViews } from "./users.ts";
 import type { VariableStreams, VariableViews } from "./variables.ts";
@@ -38,6 +39,7 @@ export type Views = ActionViews &
   StatusViews &
   TaskViews &
   TimelineViews &
+  TrashViews &
   UsageViews &
   UserViews &
   VariableViews &

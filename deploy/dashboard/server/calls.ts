@@ -19,6 +19,7 @@ import { STACK_FILE_STREAMS, STACK_FILE_VIEWS } from "./views/stack-files.ts";
 import { STACK_VIEWS } from "./views/stacks.ts";
 import { TASK_STREAMS, TASK_VIEWS } from "./views/task.ts";
 import { TIMELINE_STREAMS, TIMELINE_VIEWS } from "./views/timeline.ts";
+import { TRASH_VIEWS } from "./views/trash.ts";
 import { USAGE_VIEWS } from "./views/usage.ts";
 import { USER_VIEWS } from "./views/users.ts";
 import { VARIABLE_STREAMS, VARIABLE_VIEWS } from "./views/variables.ts";
@@ -41,6 +42,7 @@ export const VIEWS: ViewHandlers<Omit<Views, "status">> = {
   ...STACK_VIEWS,
   ...TASK_VIEWS,
   ...TIMELINE_VIEWS,
+  ...TRASH_VIEWS,
   ...USAGE_VIEWS,
   ...USER_VIEWS,
   ...VARIABLE_VIEWS,

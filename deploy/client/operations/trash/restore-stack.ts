@@ -2,7 +2,7 @@
 
 import { hasReason, isSwarmError, rewrap } from "../../../../proto/base/errors.ts";
 import { shortList } from "../../../../proto/base/text.ts";
-import { RestoreTrashRequest, type TrashRow } from "../../../../proto/gen/trash-control.ts";
+import { RestoreTrashRequest, type RestoreTrashResponse, type TrashRow } from "../../../../proto/gen/trash-control.ts";
 import { shortTrashId } from "../../../../proto/model/trash.ts";
 import { LONG_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
 import { poll } from "../../follow.ts";
@@ -10,6 +10,7 @@ import { type OnProgress, type OperationClient, reportLabeled } from "../../oper
 import { exportRelease } from "../release/export.ts";
 import { ask } from "../stack/ask.ts";
 import { type StackDeployRequest, deployStack, planStack } from "../stack/deploy.ts";
+import type { PreparedStack } from "../stack/prepare.ts";
 import type { StackEvent } from "../stack/wait.ts";
 import { type RestoreProgress, untilRestored } from "../volume/restore.ts";
 
@@ -23,6 +24,33 @@ export type StackRestoreProgress =
 const REPORT_MS = 3_000;
 const POLL_MS = 250;
 const NAMES_MAX = 10;
+const ACTION = "trash restore";
+
+export interface StackRestorePlan extends Awaited<ReturnType<typeof planStack>> {
+  readonly prepared: PreparedStack;
+  /** What the user must agree to, if the data of some volumes is not in the trash. */
+  readonly question: string | undefined;
+}
+
+/** Throws if the stack cannot be deployed, and changes nothing. */
+export async function planStackRestore(
+  client: OperationClient,
+  { id, name }: TrashRow,
+  onProgress: OnProgress<StackRestoreProgress>,
+): Promise<StackRestorePlan> {
+  const prepared = await exportRelease(client, { name, trashItemId: id }, onProgress);
+  const plan = await planStack(client, { name, prepared, action: ACTION }, () => undefined);
+  const read = async (): Promise<readonly string[]> =>
+    (await callRestore(client, { ref: id, beginsStack: false })).lostVolumes;
+  const lost = await poll(client, { read, everyMs: POLL_MS }, (names, elapsedMs) =>
+    names.length === 0 || elapsedMs >= REPORT_MS ? names : undefined,
+  );
+  const question =
+    lost.length === 0
+      ? undefined
+      : `Stack ${name} would start without the data of ${shortList(lost, NAMES_MAX)}, which is not in the trash. To use a backup, first run "tsswarm volume restore ${lost[0]}".`;
+  return { ...plan, prepared, question };
+}
 
 /** With `detach`, it still waits for the volumes. If it fails, the stack stays in the trash. */
 export async function restoreStack(
@@ -32,25 +60,10 @@ export async function restoreStack(
 ): Promise<void> {
   const { confirm, detach, rollback, row } = request;
   const { id, name } = row;
-  const control = await client.control();
-  const call = (beginsStack: boolean): ReturnType<typeof control.restoreTrash> =>
-    control.restoreTrash(RestoreTrashRequest.create({ ref: id, beginsStack }), {
-      signal: client.signal,
-      timeoutMs: LONG_TIMEOUT_MS,
-    });
-  const prepared = await exportRelease(client, { name, trashItemId: id }, onProgress);
-  const deploy = { name, prepared, confirm, detach, rollback, action: "trash restore" };
-  await planStack(client, deploy, () => undefined);
-  const read = async (): Promise<readonly string[]> => (await call(false)).lostVolumes;
-  const lost = await poll(client, { read, everyMs: POLL_MS }, (names, elapsedMs) =>
-    names.length === 0 || elapsedMs >= REPORT_MS ? names : undefined,
-  );
-  if (lost.length > 0)
-    await ask(
-      request,
-      `Stack ${name} would start without the data of ${shortList(lost, NAMES_MAX)}, which is not in the trash. To use a backup, first run "tsswarm volume restore ${lost[0]}".`,
-    );
-  const { restores, warnings } = await call(true);
+  const { prepared, question } = await planStackRestore(client, row, onProgress);
+  if (question !== undefined) await ask(request, question);
+  const deploy = { name, prepared, confirm, detach, rollback, action: ACTION };
+  const { restores, warnings } = await callRestore(client, { ref: id, beginsStack: true });
   reportLabeled(onProgress, warnings);
   for (const restore of restores) await untilRestored(client, { restore }, onProgress);
   try {
@@ -62,4 +75,12 @@ export async function restoreStack(
     const way = `to leave its services running although one fails, run "tsswarm trash restore --no-rollback ${shortTrashId(id)}"`;
     throw rewrap(error, `${error.message}\nThe stack is still in the trash: ${way}`);
   }
+}
+
+async function callRestore(
+  client: OperationClient,
+  request: Partial<RestoreTrashRequest>,
+): Promise<RestoreTrashResponse> {
+  const call = { signal: client.signal, timeoutMs: LONG_TIMEOUT_MS };
+  return (await client.control()).restoreTrash(RestoreTrashRequest.create(request), call);
 }

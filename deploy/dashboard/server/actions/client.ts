@@ -10,10 +10,16 @@ import type { OperationClient } from "../../../client/operation.ts";
 import type { Caller, Rpc } from "./handler.ts";
 import { stateOf } from "./target.ts";
 
-export type Stage = "unsent" | "sent" | "accepted";
+/** "begun" means that something has changed, but the managers cannot finish the action without further calls. */
+export type Stage = "unsent" | "sent" | "begun" | "accepted";
 
 export function operationClient({ client, signal }: Omit<Caller, "env">): OperationClient {
   return { ...client, signal, clock: systemClock, now: () => systemClock.now() };
+}
+
+interface WriteRequest {
+  readonly dryRun?: boolean;
+  readonly itemIds?: readonly string[];
 }
 
 interface Watch {
@@ -29,8 +35,10 @@ interface Watch {
  */
 export function watchedClient(client: DaemonClient, { onStage, pinned, writes }: Watch): DaemonClient {
   let isAccepted = false;
+  let hasBegun = false;
   const reach = (stage: Stage): void => {
-    if (!isAccepted) onStage(stage);
+    hasBegun ||= stage === "begun";
+    if (!isAccepted) onStage(hasBegun && stage === "sent" ? "begun" : stage);
     isAccepted ||= stage === "accepted";
   };
   const checked = <T extends Service | Node>(object: T): T => {
@@ -45,8 +53,7 @@ export function watchedClient(client: DaemonClient, { onStage, pinned, writes }:
         return Reflect.apply(control[name], control, call);
       };
       async function unary(...call: unknown[]): Promise<unknown> {
-        if ((call[0] as { readonly dryRun?: boolean }).dryRun === true)
-          return Reflect.apply(control[name], control, call);
+        if (isCheck(call[0] as WriteRequest)) return Reflect.apply(control[name], control, call);
         const response = await send(call);
         reach("accepted");
         return response;
@@ -59,6 +66,13 @@ export function watchedClient(client: DaemonClient, { onStage, pinned, writes }:
     });
     return {
       ...control,
+      // The volumes of a stack are restored before its deploy is sent.
+      async restoreTrash(request, options) {
+        if (request.beginsStack === true) reach("sent");
+        const response = await control.restoreTrash(request, options);
+        if (request.beginsStack === true && response.restores.length > 0) reach("begun");
+        return response;
+      },
       ...Object.fromEntries(wrapped),
       // A deploy may start with dry runs, which change nothing.
       async *deployStack(requests, options) {
@@ -73,4 +87,9 @@ export function watchedClient(client: DaemonClient, { onStage, pinned, writes }:
     };
   };
   return { ...client, control: watched };
+}
+
+/** A purge starts with a call without items, which only checks the user's role. */
+function isCheck({ dryRun, itemIds }: WriteRequest): boolean {
+  return dryRun === true || itemIds?.length === 0;
 }

@@ -17,6 +17,8 @@ import { PROMOTE_STACK } from "./stack/promote.ts";
 import { REMOVE_STACK } from "./stack/remove.ts";
 import { ROLLBACK_STACK } from "./stack/rollback.ts";
 import { STACK_VARIABLE } from "./stack/variable.ts";
+import { TRASH_PURGE } from "./trash/purge.ts";
+import { TRASH_RESTORE, TRASH_RESTORE_STACK } from "./trash/restore.ts";
 import { VOLUME_BACKUP } from "./volume/backup.ts";
 import { VOLUME_FAILOVER } from "./volume/failover.ts";
 import { VOLUME_MOVE } from "./volume/move.ts";
@@ -56,6 +58,9 @@ export const HANDLERS: Readonly<Record<Action["kind"], ActionHandler<Action>>> =
   "rollback-stack": ROLLBACK_STACK,
   "promote-stack": PROMOTE_STACK,
   "stack-variable": STACK_VARIABLE,
+  "trash-restore": TRASH_RESTORE,
+  "trash-restore-stack": TRASH_RESTORE_STACK,
+  "trash-purge": TRASH_PURGE,
   "user-create": USER_EDIT,
   "user-update": USER_EDIT,
   "user-suspend": USER_ACCESS,

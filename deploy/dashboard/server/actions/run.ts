@@ -61,10 +61,11 @@ export async function* runAction(caller: Caller, target: Target<Action>): AsyncG
 export function failedResult(stage: Stage, cause: unknown): Result {
   const { code, message } = failureOf(cause);
   const error = { code, message: message.split("\n", LINES_MAX).map(shortened).join("\n") };
+  const hasChanged = stage === "begun" || stage === "accepted";
   // These errors do not show whether a request took effect.
-  const isLost = !isSwarmError(cause) || isTransient(cause) || (stage === "accepted" && code === "Unauthenticated");
+  const isLost = !isSwarmError(cause) || isTransient(cause) || (hasChanged && code === "Unauthenticated");
   if (stage !== "unsent" && isLost) return { kind: "unknown", error };
-  return { kind: stage === "accepted" ? "failed" : "rejected", error };
+  return { kind: hasChanged ? "failed" : "rejected", error };
 }
 
 async function perform(caller: Caller, action: Action, print: ActionContext["print"]): Promise<Result> {

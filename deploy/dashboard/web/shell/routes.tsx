@@ -23,6 +23,7 @@ const StackPage = lazy(async () => (await import("../pages/stacks/pages.tsx")).S
 const StacksPage = lazy(async () => (await import("../pages/stacks/pages.tsx")).StacksPage);
 const TaskPage = lazy(async () => (await import("../pages/task/page.tsx")).TaskPage);
 const TimelinePage = lazy(async () => (await import("../pages/timeline/page.tsx")).TimelinePage);
+const TrashPage = lazy(async () => (await import("../pages/trash/page.tsx")).TrashPage);
 const AlertsPage = lazy(async () => (await import("../pages/alerts/page.tsx")).AlertsPage);
 const ReadinessPage = lazy(async () => (await import("../pages/readiness/page.tsx")).ReadinessPage);
 const AuditPage = lazy(async () => (await import("../pages/audit/page.tsx")).AuditPage);
@@ -53,6 +54,8 @@ export function pageAt(path: string): VNode {
       return isList ? <VolumesPage /> : <VolumePage key={ref} name={ref} />;
     case "secrets":
       return ref === "configs" ? <ConfigPage key={tab} name={tab} /> : <SecretsPage />;
+    case "trash":
+      return <TrashPage />;
     case "timeline":
       return <TimelinePage />;
     case "alerts":

@@ -19,6 +19,7 @@ const SECTIONS: readonly (readonly [label: string, icon: IconName, ...paths: str
   ["Networks", "network", "networks"],
   ["Volumes", "volume", "volumes"],
   ["Secrets", "secret", "secrets"],
+  ["Trash", "trash", "trash"],
   ["Alerts", "alert", "alerts"],
   ["Readiness", "ok", "readiness"],
   ["Timeline", "timeline", "timeline"],

@@ -18,6 +18,7 @@ export type IconName =
   | "network"
   | "volume"
   | "secret"
+  | "trash"
   | "timeline"
   | "alert"
   | "user"
@@ -46,6 +47,7 @@ const PATHS: Readonly<Record<IconName, string>> = {
   network: "M9 3h6v5H9zM3 16h6v5H3zM15 16h6v5h-6zM12 8v4M6 16v-4h12v4",
   volume: "M4 6c0-4 16-4 16 0S4 10 4 6v12c0 4 16 4 16 0V6M4 12c0 4 16 4 16 0",
   secret: "M5 11h14v10H5zM8 11V7a4 4 0 0 1 8 0v4M12 15v2",
+  trash: "M4 7h16M9 7V4h6v3M6 7l1 14h10l1-14M10 11v6M14 11v6",
   timeline: "M3.5 12a8.5 8.5 0 1 0 2.7-6.2L3.5 8.5M3.5 4v4.5H8M12 7.5V12l3 2",
   alert: "M4 17h16l-2-3V9a6 6 0 0 0-12 0v5zM10 21h4",
   user: "M12 3a4 4 0 1 0 0 8 4 4 0 0 0 0-8zM4 21c0-8 16-8 16 0",
