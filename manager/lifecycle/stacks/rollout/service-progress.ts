@@ -120,6 +120,7 @@ export function serviceProgressOf(
 /** "2/3 running" */
 export function countText({ ready, wanted, completed }: ServiceProgress, { spec }: NormalizedService): string {
   if (scheduleOf(spec) !== undefined) return "scheduled";
+  if (isJob(spec) && wanted === 0) return "not run";
   return `${Math.min(ready, wanted)}/${wanted} ${isJob(spec) || completed > 0 ? "completed" : "running"}`;
 }
 

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { stepsOf } from "../../../../../manager/lifecycle/stacks/deployments.ts";
 import { currentVersion } from "../../../../../manager/mechanisms/secret-store/stored.ts";
 import { FileKind } from "../../../../../proto/gen/files.ts";
 import { FileReference } from "../../../../../proto/gen/specs.ts";
@@ -48,6 +49,8 @@ test("a rollback restores all services and configs, keeps the secrets, and runs 
   const cluster = await after(release(1), release(2));
   const ran = migrations(cluster);
   assert.equal((await cluster.rollBack()).state, DeploymentState.COMPLETE);
+  const steps = stepsOf(cluster.fake.view, cluster.deployment.id);
+  assert.equal(steps.find(({ name }) => name === "shop_migrate")?.message, "not run");
   cluster.pass();
   const images = cluster.fake.view.services.all().map(({ spec }) => spec.task.container.image);
   assert.deepEqual(new Set(images), new Set(["good:1", "once:1"]));
