@@ -82,7 +82,7 @@ export function anonymousVolumeWarnings(spec: NormalizedServiceSpec, volumes: Im
     asWarning(
       "anonymous-volume-per-task",
       `with several replicas, each task starts with a new volume at ${shortList(paths, PATHS_SHOWN_MAX)} (VOLUME): ` +
-        "to keep each replica's, use --anonymous-volumes keep",
+        "to keep each replica's, use --anonymous-volumes keep (in a stack file, x-tsswarm.anonymous_volumes)",
     ),
   ];
 }

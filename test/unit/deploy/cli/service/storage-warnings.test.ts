@@ -79,7 +79,8 @@ test("a host path has a home, so it needs no warning", async () => {
 });
 
 test("several replicas are told of a VOLUME without a named mount, for images on the node and in a registry", async () => {
-  const warning = /^with several replicas, each task starts with a new volume at \/var\/lib\/db \(VOLUME\).*keep\n$/;
+  const warning =
+    /^with several replicas, each task starts with a new volume at \/var\/lib\/db \(VOLUME\).*keep \(in a stack file, x-tsswarm.anonymous_volumes\)\n$/;
   const pinned = "--constraint node.id==n1";
   for (const flags of [
     "here",
