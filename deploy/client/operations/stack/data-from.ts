@@ -10,6 +10,7 @@ import {
   FillSource_Kind as Kind,
   DataFill_Phase as Phase,
 } from "../../../../proto/gen/data-fills.ts";
+import { HIDDEN } from "../../../../proto/model/users/hidden.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import type { OnProgress } from "../../operation.ts";
 
@@ -72,7 +73,9 @@ function volumeLine({ scrubs }: DataFill, { from, name, overwrites, source }: Fi
   };
   const time = new Date(atMs).toISOString().replace(/\.\d+/, "");
   const services = scrubs.filter(({ covered }) => covered.includes(from)).map(({ service }) => service);
-  const scrubbed = services.length === 0 ? "not scrubbed" : `scrubbed by ${[...new Set(services)].join(", ")}`;
+  // A deployer does not see the names of another stack's services.
+  const by = services.includes(HIDDEN) ? "" : ` by ${[...new Set(services)].join(", ")}`;
+  const scrubbed = services.length === 0 ? "not scrubbed" : `scrubbed${by}`;
   return `${overwrites ? "Refilling" : "Filling"} volume ${name} from ${what[kind]} of ${from} (${time}), ${scrubbed}`;
 }
 
