@@ -126,7 +126,10 @@ export const PARTS: readonly Part[] = [
   }),
   suite("stateful", {
     timeoutMinutes: 75,
-    core: { "stateful/local-volume.test.ts": "PostgreSQL keeps its rows through random operations" },
+    core: {
+      "stateful/local-volume.test.ts": "PostgreSQL keeps its rows through random operations",
+      "stateful/undo.test.ts": "PostgreSQL under load gets its data back after each kind of mistake",
+    },
     coreEnv: { ...FAST_LABS, TSSWARM_TEST_OPERATIONS: "4" },
     alone: {
       "stateful/rabbitmq.test.ts": "three brokers take minutes to start on a busy host",

@@ -8,7 +8,7 @@ import { runProgram } from "../../cluster/support/program.ts";
 import { type ClientProgram, clientProgram } from "./postgres-image.ts";
 
 /** Every transaction adds the same amount to each of these tables. */
-const SUMS = `SELECT (SELECT sum(abalance) FROM pgbench_accounts), (SELECT sum(tbalance) FROM pgbench_tellers),
+export const SUMS = `SELECT (SELECT sum(abalance) FROM pgbench_accounts), (SELECT sum(tbalance) FROM pgbench_tellers),
   (SELECT sum(bbalance) FROM pgbench_branches), sum(delta), count(*) FROM pgbench_history`;
 
 /** The command line of a client on the lab's switch. `host` is an address, or the directory of a socket. */
@@ -39,7 +39,11 @@ export function startPgbench(lab: Lab, host: string, flags: readonly string[] = 
 
 /** Fails unless the balances agree. Returns the number of committed transactions. */
 export async function checkedTransactions(lab: Lab, host: string): Promise<number> {
-  const row = await output([...clientCommand(lab, host, "psql"), "--no-psqlrc", "-At", "--command", SUMS]);
+  return consistentCount(await output([...clientCommand(lab, host, "psql"), "--no-psqlrc", "-At", "--command", SUMS]));
+}
+
+/** Like `checkedTransactions`, for the output of `SUMS`. */
+export function consistentCount(row: string): number {
   const [accounts, tellers, branches, history, count] = row.trim().split("|").map(Number);
   assert.deepEqual([accounts, tellers, branches], [history, history, history], "the balances differ");
   return count ?? NaN;

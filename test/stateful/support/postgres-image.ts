@@ -31,6 +31,13 @@ fi
 exec postgres -c listen_addresses=0.0.0.0 "$@"
 `;
 
+/** Stands in for the official image's gosu, for arguments without spaces. */
+const GOSU = `#!/bin/sh
+user=$1
+shift
+exec su "$user" -c "PATH=$PATH exec $*"
+`;
+
 /** The Dockerfile instructions for `tsswarm import`. SIGINT asks PostgreSQL for a fast shutdown. */
 export const IMAGE_CHANGES: readonly string[] = [
   `ENV PATH=/${HOME}/bin:/bin PGDATA=${DATA_DIR}`,
@@ -54,5 +61,6 @@ export function postgresArchive(morePrograms: readonly string[] = []): Buffer {
     { path: "var/run/postgresql", type: "5", mode: 0o1777 },
     { path: DATA_DIR.slice(1), type: "5" },
     file("bin/entrypoint", ENTRYPOINT),
+    file("bin/gosu", GOSU),
   ]);
 }
