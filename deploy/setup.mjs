@@ -70,7 +70,7 @@ const PACKAGES = {
   stateful: [...RUN, "git", "e2fsprogs", "mmdebstrap", ...POSTGRES_LIBRARIES],
   volumes: [...TEST, "fuse3", "acl", "openssh-client", ...BROWSER, ...POSTGRES_LIBRARIES],
   security: [...TEST, "wireguard-tools", "tcpdump", "vde-wirefilter", "vdeplug", "nginx-light", ...POSTGRES_LIBRARIES],
-  apps: [...RUN, ...BROWSER, ...WORDPRESS_LIBRARIES, ...MARIADB_LIBRARIES],
+  apps: [...RUN, ...BROWSER, ...WORDPRESS_LIBRARIES, ...MARIADB_LIBRARIES, "git", "openssl", ...POSTGRES_LIBRARIES],
   vm: [
     ...RUN,
     "qemu-system-x86",
@@ -202,7 +202,7 @@ const TOOLS = {
   stateful: ["postgresql", "etcd", "rabbitmq"],
   volumes: ["postgresql", "registry-tools", "sshd"],
   security: ["postgresql", "dockerd"],
-  apps: ["mariadb", "wordpress"],
+  apps: ["mariadb", "wordpress", "postgresql"],
   vm: ["postgresql"],
   bench: ["registry-tools", "build-peers", "image-peers", "dockerd", "runc", "caddy", "pebble", "postgresql", "sshd"],
 };
@@ -224,6 +224,7 @@ const CONDA = {
   cluster: [RCLONE, { dir: "actionlint", name: "actionlint", version: "1.7.12" }],
   http: [{ dir: "oauth2-proxy", name: "oauth2-proxy", version: "7.15.1" }],
   volumes: [RCLONE],
+  apps: [{ dir: "postgresql-next", name: "postgresql", program: "postgres", version: "18.6" }],
   vm: [RCLONE],
 };
 

@@ -169,6 +169,11 @@ test("a restore brings back deleted rows", async () => {
   assert.equal(await eventually(async () => /^rows: \d+/.exec(await visit("m1"))?.[0]), "rows: 5");
 });
 
+test("a new password reaches the database and the application", async () => {
+  await run("m1", "printf 'new\\047s password' | tsswarm secret set db_password");
+  assert.deepEqual([await visit("m1"), await visit("m2")], ["rows: 6\n", "rows: 7\n"]);
+});
+
 test("the whole page has run, needs every exception, and has fewer than 1,200 words", () => {
   assert.deepEqual(unread, []);
   for (const text of [...NOT_RUN, ...Object.keys(SUBSTITUTIONS)]) assert.ok(PAGE.includes(text), text);

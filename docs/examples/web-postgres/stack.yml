@@ -35,13 +35,18 @@ services:
     restart: always
     secrets: [db_password]
     environment:
-      # Read only when the volume is empty. Change the password later with ALTER ROLE.
       POSTGRES_PASSWORD_FILE: /run/secrets/db_password
     # The volume is local to one node, so later tasks are placed on that node.
     volumes: [data:/var/lib/postgresql/data]
     healthcheck:
       # Uses TCP, because the temporary server that initializes the database answers on the Unix socket.
-      test: [CMD, pg_isready, -h, 127.0.0.1, -U, postgres]
+      # The image sets the password only in an empty volume, so each task's first check sets it too.
+      test: |
+        pg_isready -h 127.0.0.1 -U postgres || exit 1
+        test -e /tmp/password-set || psql -U postgres -v ON_ERROR_STOP=1 <<'SQL' && touch /tmp/password-set
+          \set password `cat /run/secrets/db_password`
+          ALTER ROLE postgres PASSWORD :'password';
+        SQL
       interval: 10s
       start_period: 2m
       start_interval: 1s

@@ -1,16 +1,19 @@
 // Stand-ins for the public images that docs/examples uses, built from Debian's programs. They have the paths, users and variables
 // that the examples rely on.
 
+import { globSync, realpathSync } from "node:fs";
+import { normalize } from "node:path";
 import { type TarMember, writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";
 import { accountFiles, file, programFiles, unpackedDir } from "../../stateful/support/debian-image.ts";
 import { DATA_DIR, IMAGE_CHANGES, SERVER_PATHS } from "../../stateful/support/postgres-image.ts";
 
-const CLIENTS = ["psql", "pg_dump", "pg_ctl", "pg_amcheck"].map((name) => `usr/lib/postgresql/15/bin/${name}`);
+const CLIENTS = ["psql", "pg_dump", "pg_dumpall", "pg_ctl", "pg_amcheck", "vacuumdb"];
 const PERL = ["usr/bin/perl", `usr/lib/${process.arch === "x64" ? "x86_64" : "aarch64"}-linux-gnu/perl-base`];
 
 const POSTGRES_ENTRYPOINT = `#!/bin/sh
 set -e
 if [ "$(id -u)" = 0 ]; then
+  mkdir -p "$PGDATA"
   chown postgres:postgres "$PGDATA"
   chmod 700 "$PGDATA"
   exec su postgres -c "PATH=$PATH exec $0"
@@ -30,16 +33,41 @@ export interface StandIn {
 
 /** For postgres:15, which like every Debian image also has perl-base. TCP connections need the password. */
 export function postgresStandIn(): StandIn {
-  const archive = tarOf([
-    ...programFiles(unpackedDir("postgresql"), [...SERVER_PATHS, ...CLIENTS]),
+  const clients = CLIENTS.map((name) => `usr/lib/postgresql/15/bin/${name}`);
+  const programs = programFiles(unpackedDir("postgresql"), [...SERVER_PATHS, ...clients]);
+  return { archive: postgresImage(programs, DATA_DIR), changes: IMAGE_CHANGES };
+}
+
+/** For postgres:18, whose volume is the parent of a directory for each major version. `prefix` is conda's. */
+export function postgres18StandIn(prefix: string): StandIn {
+  const home = "/var/lib/postgresql";
+  const paths = [
+    ...["postgres", "initdb", "pg_isready", ...CLIENTS].map((name) => `bin/${name}`),
+    ...["plpgsql", "dict_snowball", "amcheck"].map((name) => `lib/${name}.so`),
+    ...globSync("share/{*.bki,*.sql,*.txt,*.sample,extension,timezonesets,tsearch_data,zoneinfo}", { cwd: prefix }),
+  ];
+  // Conda's programs find their libraries in bin/../lib, and their other files under the prefix's absolute path.
+  const link: TarMember = { path: realpathSync(prefix).slice(1), type: "2", linkPath: "/" };
+  const programs = programFiles(prefix, paths).map((member) => ({ ...member, path: normalize(member.path) }));
+  const changes = [
+    `ENV PATH=/bin PGDATA=${home}/18/docker`,
+    'ENTRYPOINT ["/bin/entrypoint"]',
+    `VOLUME ${home}`,
+    "STOPSIGNAL SIGINT",
+  ];
+  return { archive: postgresImage([...programs, link], home), changes };
+}
+
+function postgresImage(programs: readonly TarMember[], volume: string): Buffer {
+  return tarOf([
+    ...programs,
     ...programFiles("/", PERL),
     ...accountFiles({ user: "postgres", home: "/" }),
     { path: "var/run/postgresql", type: "5", mode: 0o1777 },
-    { path: DATA_DIR.slice(1), type: "5", uid: 999, gid: 999 },
+    { path: volume.slice(1), type: "5", uid: 999, gid: 999 },
     { path: "bin/perl", type: "2", linkPath: "/usr/bin/perl" },
     file("bin/entrypoint", POSTGRES_ENTRYPOINT),
   ]);
-  return { archive, changes: IMAGE_CHANGES };
 }
 
 /** For prom/prometheus, which is based on BusyBox and runs as nobody. */
