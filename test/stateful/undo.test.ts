@@ -100,7 +100,7 @@ test("a deployer's preview has the rows, and no file of it has a private address
   assert.match(await previews.run("up", "-p", "pr-7", "--data-from", "shop"), /of shop_data \(.*\), scrubbed\n/);
   assert.deepEqual([await sql(USERS, "pr-7"), await sql(USERS)], ["1000|1000@example.com", ALL_USERS]);
   await checkDatabase("pr-7");
-  const { stateDir } = labNodePaths(lab.lab.name, (await previews.nodeOf("db")) ?? "");
+  const { stateDir } = labNodePaths(lab.lab.name, await previews.nodeOf("db"));
   const search = (text: string): string =>
     execFileSync("sh", ["-c", `grep -rlaF ${text} ${stateDir}/volumes/pr-7_data/_data || true`], { encoding: "utf8" });
   assert.notEqual(search("@example.com"), "");
