@@ -83,10 +83,13 @@ async function canLogIn(password: string, stack = "shop"): Promise<boolean> {
 const orders = (stack?: string): Promise<string> => sql("SELECT count(*) FROM orders", stack);
 const databaseTask = (): Promise<string> => lab.run("service", "ps", "-q", "shop_db");
 
-await importImage(IMAGES.old, postgresStandIn());
+const standIn = postgresStandIn();
+await importImage(IMAGES.old, standIn);
+// The application's base image has psql too, but no volume.
+await importImage("tsswarm/base:1", { ...standIn, changes: standIn.changes.filter((text) => text.startsWith("ENV ")) });
 writeFiles(repository, {
   "compose.yml": splitCode(readPage("production")).blocks.find((block) => block.startsWith("services:")) ?? "",
-  Dockerfile: `FROM ${IMAGES.old}\nCOPY server.pl /\nENTRYPOINT ["perl", "/server.pl"]\n`,
+  Dockerfile: 'FROM tsswarm/base:1\nCOPY server.pl /\nENTRYPOINT ["perl", "/server.pl"]\n',
   ".dockerignore": "*\n!server.pl\n",
   // This is the response that `Traffic` expects.
   "server.pl": readFileSync(`${ROOT}docs/examples/web-postgres/server.pl`, "utf8").replace("visits: ", "version: "),
