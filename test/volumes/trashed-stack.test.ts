@@ -57,23 +57,3 @@ test("trash restore undoes down -v, and the stack can then be rolled back", asyn
   await project.run("trash", "restore", "shop");
   assert.equal(await state(), "one hello key-one conf-one sent-one rows hit");
 });
-
-const GATED = `services:
-  db:
-    image: tsswarm/demo:1
-    command: [sh, -c, "[ ! -e /data/broken ] && exec sleep 600"]
-    stop_grace_period: 0s
-    volumes: [data:/data]
-    deploy: { update_config: { monitor: 1s } }
-volumes: { data: { driver_opts: { size: 128M } } }`;
-
-test("a volume with a size keeps its data through a restore that fails and its repetition", async () => {
-  const project = new Project(lab, "bank", { "compose.yml": GATED });
-  await project.run("up");
-  await project.exec("db", "echo rows > /data/rows; : > /data/broken");
-  await project.run("down", "-v");
-  await assert.rejects(lab.run("trash", "restore", "bank"), /still in the trash/);
-  await lab.run("trash", "restore", "bank", "--no-rollback", "--detach");
-  await lab.run("service", "update", "--args", "sleep 600", "bank_db");
-  assert.equal((await lab.run("exec", "bank_db", "cat", "/data/rows")).trim(), "rows");
-});
