@@ -102,7 +102,7 @@ export class Disk {
     } else if (work?.$case === "convert") {
       if (own === undefined) return "the volume does not exist";
       if (work.value.final) own.options = work.value.options;
-    } else throw new Error(`an everyday command has started a ${work?.$case} job`);
+    } else if (work?.$case !== "snapshot") throw new Error(`an everyday command has started a ${work?.$case} job`);
     return "";
   }
 }
