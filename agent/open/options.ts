@@ -49,6 +49,8 @@ export interface AgentComponentsOptions extends Required<Pick<ClusterNeedsOption
   readonly managerCredentials: (registry: string, serviceId: string) => readonly RegistryLogin[];
   readonly pinnedAs: ImageLookupOptions["pinnedAs"];
   readonly isDiskNearlyFull: () => Promise<boolean>;
+  /** Whether an unfinished upgrade may yet return the node to the preceding release. */
+  readonly mayRollBack: () => boolean;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

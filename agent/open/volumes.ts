@@ -50,6 +50,8 @@ export function createVolumes(options: SubsystemOptions, events: EventBus, acces
     dir: join(stateDir, "volumes"),
     storage: options.storage,
     isMember,
+    // Only a cluster can restore a snapshot, and the preceding release would never delete one.
+    keepsHistory: () => isMember() && !options.mayRollBack(),
     plugins,
     clock,
     random,

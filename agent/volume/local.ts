@@ -39,6 +39,8 @@ export interface LocalVolumesOptions extends CatalogOptions {
   readonly plugins?: VolumePlugins;
   /** Defaults to overlay2. */
   readonly storage?: StorageDriver | undefined;
+  /** As in SizedDeps. */
+  readonly keepsHistory?: () => boolean;
   /** Called once, when the first volume with a size needs its backend. */
   readonly onSized?: (sized: SizedVolumes) => Promise<void>;
 }

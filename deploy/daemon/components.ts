@@ -16,6 +16,7 @@ import { claimStorage } from "./host/storage.ts";
 import type { DaemonOptions } from "./settings/options.ts";
 import { registryOptions } from "./settings/registry-settings.ts";
 import type { AuditLog } from "./access/audit/log.ts";
+import { isStateLevelHeld } from "./host/state-level.ts";
 
 /** A credential helper may have to query an external password store. */
 const CREDENTIAL_HELPER_MS = 10_000;
@@ -55,6 +56,7 @@ export async function openComponents(
       managerCredentials: (registry, serviceId) => lookupState()?.loginsFor(registry, serviceId) ?? [],
       pinnedAs: (tag) => lookupState()?.pinnedAs(tag) ?? [],
       isDiskNearlyFull: stateDiskCheck(options.stateDir),
+      mayRollBack: () => isStateLevelHeld(options.stateDir),
     },
     signal,
   );

@@ -203,3 +203,21 @@ test("a release's job snapshots each home once, even one without timed snapshots
   );
   await assert.rejects(take("../live"), /invalid snapshot ID/);
 });
+
+test("no snapshot is kept while the node may return to a release that would never delete it", async (t) => {
+  const clock = skippingClock();
+  const [home, replica] = [await SizedNode.home(t, clock), await SizedNode.start(t, clock)];
+  let isFinished = false;
+  for (const node of [home, replica])
+    Object.assign((await node.volumes.sized()).deps, { keepsHistory: () => isFinished });
+  const { minute } = await keeperOf(t, home, clock);
+  for (const content of ["one", "two"]) {
+    home.write("file", content);
+    await minute();
+    await replica.pull(home);
+  }
+  assert.deepEqual([await contentsOf(home), await contentsOf(replica)], [[], []]);
+  isFinished = true;
+  await minute();
+  assert.deepEqual(await contentsOf(home), ["two"]);
+});

@@ -87,7 +87,8 @@ async function intoReplica(transfer: Transfer, { returnsRoom }: { readonly retur
     const save = (locked: LockedVolume): Promise<StoredVolume> =>
       locked.save({ ...checkTarget(transfer, locked).record, labels, options, copy });
     await dropOutdatedList(volume, (await copies.locked(name, save, signal)).record);
-    await dropSuperseded(pool, signal, { keepsHistory: takesSnapshots(options) });
+    const keepsHistory = takesSnapshots(options) && sized.deps.keepsHistory?.() !== false;
+    await dropSuperseded(pool, signal, { keepsHistory });
     if (returnsRoom) await returnRoom(pool, optionsOf(hello).capacityBytes, signal);
     return bytes;
   };

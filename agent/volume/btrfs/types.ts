@@ -10,6 +10,8 @@ export interface SizedDeps extends PoolDeps {
   readonly trash: NodeTrash;
   /** As in CatalogOptions. */
   readonly isMember?: () => boolean;
+  /** Whether volumes get the snapshots of each minute now. Absent means always. */
+  readonly keepsHistory?: () => boolean;
 }
 
 export interface SizedPools extends Required<Pick<VolumeBackend, "detach" | "retire">> {

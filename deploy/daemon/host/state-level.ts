@@ -1,6 +1,7 @@
 // Records the format level of the state directory, covering all files that have no version of their own. A daemon that
 // is too old for the directory fails before it changes anything.
 
+import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { preconditionError } from "../../../proto/base/errors.ts";
@@ -50,6 +51,10 @@ export async function raiseStateLevel(stateDir: string, needsLevel: number): Pro
 /** Keeps the directory readable for this release while a later one is on trial. */
 export function holdStateLevel(stateDir: string): Promise<void> {
   return writeAtomic(join(stateDir, HOLD_FILE), `${LEVEL}\n`, { sync: true });
+}
+
+export function isStateLevelHeld(stateDir: string): boolean {
+  return existsSync(join(stateDir, HOLD_FILE));
 }
 
 /** A finished upgrade locks out the previous release, so the migrations need not run again. */

@@ -59,7 +59,8 @@ export class HistoryKeeper {
       return pool === undefined ? [] : { pool, record };
     });
     const running = attached.length === 0 ? [] : containers();
-    const homes = attached.filter(({ record }) => isHome(record) && isSnapshotted(record, running));
+    const isOn = attached.length > 0 && sized.deps.keepsHistory?.() !== false;
+    const homes = attached.filter(({ record }) => isOn && isHome(record) && isSnapshotted(record, running));
     const work: Promise<void>[] = [];
     for (const group of groupsOf(new Map(homes.map(({ pool, record }) => [record.name, pool])), running)) {
       const pools = [...group.values()];
