@@ -87,12 +87,13 @@ export async function expireTrashOutsideCluster(
   { trash }: LocalVolumes,
   { clock, isMember, logger, signal }: SubsystemOptions,
 ): Promise<void> {
-  while (!signal.aborted)
+  for (;;)
     try {
       await clock.sleep(EXPIRY_CHECK_MS, signal);
       if (trash.list().length > 0 && !isMember())
         await (await import("../volume/trash/expiry.ts")).expireEntries(trash, clock.now(), signal);
     } catch (error) {
-      if (!signal.aborted) logger.warn("failed to purge the trash; retrying", { error: errorText(error) });
+      if (signal.aborted) return;
+      logger.warn("failed to purge the trash; retrying", { error: errorText(error) });
     }
 }

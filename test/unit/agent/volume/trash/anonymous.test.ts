@@ -47,7 +47,7 @@ test("a crash loop leaves only a few, and never displaces that of a task that ra
   await start("long");
   for (const id of "abcdefg") await start(id);
   await sleep(TICK_MS);
-  for (const id of ["a", "b", "long", ..."cdefg"]) await node.volumes.forget(id, signal);
+  for (const id of ["a", "b", "long", "c", "d", "e", "f", "g"]) await node.volumes.forget(id, signal);
   await spinUntil(() => node.volumes.trash.list().length <= 2 * PER_MOUNT_KEPT && !node.volumes.trash.isPurging);
   assert.match(node.trash().join(), / long\b/);
 });

@@ -1,5 +1,5 @@
 // Plays seeded sequences of schedule changes, manual backups, empty starts and restores. A model that reads no tags
-// says which backups are promised: exactly those must remain.
+// says which backups are promised: exactly those must remain outside the trash.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -115,11 +115,11 @@ for (let seed = 1; seed <= SEEDS; seed += 1)
         const due = model.plans.filter(({ everyHours }) => (cluster.nowMs / HOUR_MS) % everyHours === 0);
         if (due.length > 0) record(due);
         assert.deepEqual(
-          cluster.backups.map(({ id }) => id),
+          cluster.listed.map(({ id }) => id),
           model.backups.map(({ id }) => id),
           `step ${step}, after ${action.name}`,
         );
       }
     }
-    assert.ok(cluster.backups.length < cluster.state("data").runs, "some backups expired");
+    assert.ok(cluster.listed.length < cluster.state("data").runs, "some backups expired");
   });
