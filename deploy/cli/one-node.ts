@@ -23,7 +23,6 @@ export const ONE_NODE_COMMANDS: ReadonlyMap<string, string | undefined> = new Ma
   ["volume inspect", "volume ls --cluster"],
   ["volume ls", "volume ls --cluster"],
   ["volume prune", undefined],
-  ["volume snapshots", undefined],
 ]);
 
 /** `name` is the command's path without the program, and `argv` its normalized command line. */

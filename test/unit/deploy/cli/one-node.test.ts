@@ -23,7 +23,7 @@ const UNNAMED = [
   /^(image (build|import|load|pull|push|rm|save|tag)|builder build|volume (create|rm|unfence)|system (dial-stdio|shutdown))$/,
   /^network (connect|create|disconnect|rm)$/,
   // They are about the cluster.
-  /^volume (backups?|cancel|destination .*|failover|forget|move|operations|restore|use)$/,
+  /^volume (backups?|cancel|convert|destination .*|failover|forget|move|operations|restore|snapshots|use)$/,
   /^(system (backup|events|restore|upgrade)|network (doctor|inspect|ls|prune))$/,
 ];
 

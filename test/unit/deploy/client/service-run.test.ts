@@ -20,7 +20,7 @@ async function run(task: NormalizedTask, setup: CommandSetup = {}) {
   const removed: string[] = [];
   const control: CommandSetup["control"] = {
     getService: () => Promise.resolve(Service.create({ id: "s1", spec: { name: "web" } })),
-    runService: () => Promise.resolve({ jobId: "job", serviceName: "web", notes: [] }),
+    runService: () => Promise.resolve({ jobId: "job", serviceName: "web", notes: [], sources: [] }),
     removeService: ({ ref }) => Promise.resolve({ id: String(removed.push(ref)) }),
     async *watchRun(_request, { signal }) {
       yield { task: clock.now() === 0 ? task : { ...task, id: "t2" } };

@@ -18,6 +18,7 @@ import { InfoResponse, type LocalService, VersionResponse } from "../../../../pr
 import type { Client } from "../../../../proto/rpc/methods.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { bufferedText } from "../../../support/buffered-text.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
 
 const dir = await mkdtemp(join(tmpdir(), "tsswarm-volume-cli-"));
 const { signal } = new AbortController();
@@ -40,7 +41,8 @@ async function run(words: readonly string[], input = ""): Promise<Said> {
   const handlers = createVolumeHandlers(volumes, () => undefined);
   const calls = Object.entries(handlers).map(([name, handler]) => [
     name,
-    (request: never) => (handler as (input: never, context: object) => unknown)(request, { signal }),
+    (request: never) =>
+      (handler as (input: never, context: object) => unknown)(request, { signal, caller: LOCAL.caller }),
   ]);
   const [stdout, stderr] = [new PassThrough(), new PassThrough()];
   let code = 0;

@@ -40,7 +40,7 @@ test("a conflict stops up before any effect, and the error names the files and a
     const { code, err } = await project.tryUp(...flags);
     assert.match(
       err,
-      /nothing was changed:\n.*:2: \.\/site has .*\(a, c\).*--keep \.\/site.*delete.*--replace \.\/site/,
+      /nothing was changed:\n.*:2: \.\/site has .*\(a, c\).*--keep \.\/site.*trash.*--replace \.\/site/,
     );
     assert.equal(code, 1);
   }

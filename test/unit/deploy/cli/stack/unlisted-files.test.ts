@@ -43,7 +43,10 @@ test("a possible deletion stops up before any effect, and is asked about once", 
     assert.match(await refusal(project, ...flags), /nothing was changed:\n.*\.\/site lacks .*\(old, uploads\).*--keep/);
   assert.match(await refusal(project, "--keep=site/uploads"), /lacks .*\(old\)/);
   assert.deepEqual([project.filesIn(SITE), project.uploads.size], [{ ...WRITTEN, old: "1", page: "1" }, 1]);
-  assert.match(await refusal(project, "--keep=site/uploads", "--replace=site/old"), /Replacing \.\/site\/old deletes/);
+  assert.match(
+    await refusal(project, "--keep=site/uploads", "--replace=site/old"),
+    /Replacing \.\/site\/old moves .* to the trash/,
+  );
   await project.up("--keep=site/uploads", "--replace=site/old", "--yes");
   assert.deepEqual(project.filesIn(SITE), { ...WRITTEN, page: "1" });
   assert.match(await project.up("--keep=site/uploads"), /up to date/);
