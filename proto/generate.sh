@@ -17,7 +17,12 @@ sed -i -E '
 # Every decoder repeats these texts, and a daemon keeps its loaded source in memory.
 sed -i -E '
   s/__tsProtoDecodeDepth/depth/g
-  s/new globalThis.Error\("protobuf decode recursion limit exceeded"\)/tooDeep()/
-  $a function tooDeep(): globalThis.Error { return new globalThis.Error("protobuf decode recursion limit exceeded"); }
+  s/input instanceof BinaryReader \? input : new BinaryReader\(input\)/readerOf(input)/
+  /const previousRecursionDepth =/{N;N;N;N;s/=.*/= enter(reader);/}
+  s/length === undefined \? reader.len : reader.pos \+ length/endOf(reader, length)/
+  s/(object\.[[:alnum:]?.]+) !== undefined && \1 !== null/\1 != null/
+  $a function readerOf(input: BinaryReader | Uint8Array): BinaryReader { return input instanceof BinaryReader ? input : new BinaryReader(input); }
+  $a function endOf(reader: BinaryReader, length?: number): number { return length === undefined ? reader.len : reader.pos + length; }
+  $a function enter(reader: any): number { const depth = reader.depth ?? 0; if (depth >= 100) throw new globalThis.Error("protobuf decode recursion limit exceeded"); reader.depth = depth + 1; return depth; }
 ' $(grep -l __tsProtoDecodeDepth gen.new/*.ts)
 rm -rf gen && mv gen.new gen
