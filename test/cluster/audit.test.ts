@@ -46,6 +46,7 @@ test("a deployer's changes and sign-in are recorded once each, without values", 
     "ci||update|service shop_web|changed task.container.env",
     "ci||update|service shop_web|replicas 1 -> 0, changed mode.replicated.replicas",
     "ci||remove|stack shop|",
+    "ci||create|trash shop|",
     "ci||remove|service shop_web|",
     "ci||remove|network shop_default|",
   ]);
