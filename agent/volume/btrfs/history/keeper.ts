@@ -6,11 +6,10 @@ import { type VolumeRecord, copyOf } from "../../record.ts";
 import { tidyPool } from "../in-place/tidy.ts";
 import type { Pool } from "../pool.ts";
 import type { SizedVolumes } from "../sized-volumes.ts";
-import { listHistory } from "./entries.ts";
 import { SNAPSHOT_EVERY_MS } from "./retention.ts";
 import { isShort } from "./room.ts";
 import type { HistoryDeps } from "./take.ts";
-import { type Thinned, makeRoom, measure, thinByOne, thinnable } from "./thin.ts";
+import { type Thinned, holdsSpace, makeRoom, measure, thinByOne } from "./thin.ts";
 import { groupsOf, isSnapshotted, takeTimedSnapshots } from "./timed.ts";
 
 export interface KeeperDeps extends HistoryDeps {
@@ -93,7 +92,7 @@ export class HistoryKeeper {
     while (pool.isAttached) {
       const room = await measure(volume);
       const safeMs = (room.availableBytes - room.reserveBytes) / WRITTEN_BYTES_PER_MS;
-      if (safeMs >= TICK_MS || thinnable(await listHistory(pool)).length === 0) return;
+      if (safeMs >= TICK_MS || !(await holdsSpace(pool))) return;
       if (isShort(room)) await pool.useAttached((until) => makeRoom(this.#deps, volume, until), signal);
       await this.#deps.clock.sleep(Math.max(WATCH_MS_MIN, safeMs), signal);
     }

@@ -19,7 +19,10 @@ export interface Thinned {
 
 const FREED_POLL_MS = 20;
 /** A snapshot that a program still has open is not freed. */
-const FREED_MS_MAX = 2_000;
+const FREED_MS_MAX = 8_000;
+
+/** The pools in which `thinByOne` has deleted a snapshot whose space has yet to return. */
+const freeing = new WeakSet<Pool>();
 
 /** Deleting many snapshots together stalls a busy file system, so this deletes at most one. */
 export async function thinByOne(deps: HistoryDeps, { pool, record }: Thinned, signal: AbortSignal): Promise<void> {
@@ -30,7 +33,21 @@ export async function thinByOne(deps: HistoryDeps, { pool, record }: Thinned, si
   const choose = (entries: readonly HistoryEntry[]): readonly HistoryEntry[] =>
     [...expiredOf(entries, moment), ...surplusOf(entries, { ...moment, count })].slice(0, 1);
   // The next measurement must see the space of this one, or it would delete more than needed.
-  if (await remove(pool, choose, signal)) await freed(deps, pool, signal);
+  try {
+    if (await remove(pool, (entries) => noted(pool, choose(entries)), signal)) await freed(deps, pool, signal);
+  } finally {
+    freeing.delete(pool);
+  }
+}
+
+/** Whether deleting snapshots, or waiting for deleted ones, could give the volume space. */
+export async function holdsSpace(pool: Pool): Promise<boolean> {
+  return thinnable(await listHistory(pool)).length > 0 || freeing.has(pool);
+}
+
+function noted(pool: Pool, chosen: readonly HistoryEntry[]): readonly HistoryEntry[] {
+  if (chosen.length > 0) freeing.add(pool);
+  return chosen;
 }
 
 /**
@@ -43,8 +60,8 @@ export async function makeRoom(deps: HistoryDeps, volume: Thinned, signal: Abort
   const half = (entries: readonly HistoryEntry[]): readonly HistoryEntry[] =>
     surplusOf(entries, { nowMs: clock.now(), count: Math.floor(thinnable(entries).length / 2) });
   const thin = async (until: AbortSignal): Promise<void> => {
-    // Space that the writers have freed themselves returns with the next commit.
-    await pool.sync(until);
+    // The writers' own deletions, or those of `thinByOne`, may be enough.
+    await pool.editing.run(() => freed(deps, pool, until), until);
     while (isShort(await measure(volume)) && (await remove(pool, half, until))) await freed(deps, pool, until);
   };
   const writers = (): readonly Writer[] => containers().filter((each) => writtenVolumes(each).includes(record.name));
@@ -58,7 +75,7 @@ export function measure({ pool, record }: Thinned): Promise<Room> {
   return roomOf(pool, { isSpare: isSpare(record) });
 }
 
-export function thinnable(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
+function thinnable(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
   return entries.filter(({ kind }) => kind !== "replaced");
 }
 
