@@ -28,8 +28,12 @@ const [browser] = await Promise.all([launchBrowser(), run(`stack deploy -c ${lab
 await run("exec shop_db.1 touch /d/saved");
 await run(`down -v -p shop -f ${lab.scratch}/shop.yml`);
 for (const volume of ["notes", "junk"]) {
-  await run(`run --rm -v ${volume}:/d ${DEMO} touch /d/${volume}`);
-  await run(`volume rm ${volume}`);
+  // The trash does not keep the volumes of standalone containers.
+  await run(
+    `service create --name ${volume} --mode replicated-job --mount src=${volume},dst=/d ${DEMO} touch /d/${volume}`,
+  );
+  await run(`service rm ${volume}`);
+  await run(`volume rm --cluster ${volume}`);
 }
 
 test("a viewer sees the rows without actions", async () => {

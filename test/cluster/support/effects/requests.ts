@@ -236,6 +236,9 @@ export const OWN_FAILURES: Readonly<Record<string, RegExp>> = {
   cancelVolumeOperation: /has no such operation/,
   replaceVolume: /has no directory volume/,
   listVolumeHistory: /only a volume with a size/,
+  planDataRollback: /it is a plain volume/,
+  // The request without `overwrite` finds its name taken.
+  restoreTrash: /^ok$|volume shop_data already exists/,
   compareDirectory: /has no directory volume/,
   steerUpdate: /nothing to pause/,
   cancelDeployment: /has no deploy/,
