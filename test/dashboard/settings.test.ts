@@ -315,7 +315,7 @@ test("removing a service names what is lost, needs its name, and keeps its volum
   await admin.goto("/services/blog_db");
   assert.match(
     await plan(admin, "Edit", "Remove service"),
-    /revisions and logs.*stack blog creates it again.*- route blog.test.*posts stays/s,
+    /deletes its logs.*rollback of stack blog brings it back.*stack blog creates it again.*- route blog.test.*posts stays/s,
   );
   assert.ok(await admin.getByRole("dialog").getByRole("button", { name: "Remove service" }).isDisabled());
   await fill(admin, { "Type blog_db to confirm": "blog_db" });

@@ -26,7 +26,7 @@ async function must(...words: readonly string[]): Promise<void> {
  */
 async function holdSnapshot(node: string): Promise<string | undefined> {
   const paths = await machines.run(["volume", "snapshots", VOLUME, "--format", "{{.Path}}"], node);
-  const newest = paths.trim().split("\n").at(-1) ?? "";
+  const newest = paths.split("\n").findLast((path) => path.includes(`/${node}/`)) ?? "";
   assert.match(newest, /\/snapshots\/[^/]+\/data$/);
   const held = join(newest, "../../../held");
   const { code, stderr } = await runProgram(["btrfs", "subvolume", "snapshot", "-r", newest, held]);

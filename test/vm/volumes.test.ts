@@ -61,7 +61,7 @@ test("a replica takes over from a machine without power, which keeps its copy as
     ",volume-opt=size=200M,volume-opt=replicas=2,volume-opt=replica-interval=10s",
   );
   await first.until(
-    `sha256sum < "$(tsswarm volume snapshots copied --format {{.Path}} | tail -1)/file"`,
+    `sha256sum < "$(tsswarm volume snapshots copied --format {{.Path}} | grep . | tail -1)/file"`,
     (found) => found === sum,
   );
   await second.powerOff();

@@ -8,6 +8,7 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isAlive, running } from "../cluster/support/restore-fixture.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
+import { untilPasses } from "../support/time/until-passes.ts";
 import { valuesOf } from "../support/docs/metrics.ts";
 import { isFrozen, untilProtected } from "./support/protection.ts";
 
@@ -54,8 +55,12 @@ test("the standby takes over from a frozen home, whose last writes are kept in a
     (view) => view.volumes("shop_data").find((copy) => copy.lostWrites)?.lostWrites?.snapshotId || undefined,
   );
   await eventually(async () => (await lab.run("alert", "ls")).includes(`Snapshot ${id} on ${home}`) || undefined);
-  const listed = await lab.tsswarm(home, ["volume", "snapshots", "shop_data", "--format", "{{.ID}} {{.Path}}"]);
-  const path = new RegExp(`^${id} (.*)`, "m").exec(listed.stdout)?.[1];
+  // The leader makes the list, and the node has only just been reconnected.
+  let path = "";
+  await untilPasses(async () => {
+    const listed = await lab.tsswarm(home, ["volume", "snapshots", "shop_data", "--format", "{{.ID}} {{.Path}}"]);
+    path = new RegExp(`^${id} (.*)`, "m").exec(listed.stdout)?.[1] ?? assert.fail(listed.stdout + listed.stderr);
+  });
   assert.deepEqual([readFileSync(`${path}/rows`, "utf8"), isAlive(old)], [written, false]);
   assert.deepEqual(await untilProtected(lab, "shop_data"), { home: standby, standby: home });
   const pages = await Promise.all(
