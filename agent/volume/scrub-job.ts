@@ -10,7 +10,6 @@ import { because } from "../../proto/base/reason.ts";
 import { kindOf } from "./backends.ts";
 import type { LocalVolumes } from "./local.ts";
 import { DATA } from "./record.ts";
-import type { CompleteCopy } from "./staging.ts";
 import type { JobHandler, RunTestCommand } from "./types.ts";
 
 interface ScrubDeps {
@@ -43,9 +42,7 @@ async function reopen(
   const { staging } = volumes;
   if (!(await staging.isComplete(of.id)))
     throw preconditionError("the daemon restarted during the scrub", because("scrub-interrupted"));
-  const found = Promise.withResolvers<CompleteCopy>();
-  await staging.withComplete(of, (copy) => Promise.resolve(copy).then(found.resolve));
-  const { inPlace, record } = await found.promise;
+  const { inPlace, record } = await staging.withComplete(of, (copy) => Promise.resolve(copy));
   // Its files would be among the volume's own, where the commands do not reach them.
   if (inPlace) throw preconditionError(`the copy for volume ${of.name} was staged in place, and cannot be scrubbed`);
   const staged = await staging.staged(of.id, record);

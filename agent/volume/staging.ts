@@ -135,10 +135,10 @@ export class StagedCopies implements VolumeStaging {
   }
 
   /** Calls `use` with the staged copy, which nothing changes meanwhile. Throws unless it is complete. */
-  withComplete(
+  withComplete<T>(
     of: { readonly id: string; readonly name: string },
-    use: (copy: CompleteCopy) => Promise<void>,
-  ): Promise<void> {
+    use: (copy: CompleteCopy) => Promise<T>,
+  ): Promise<T> {
     return this.#lock.run(of.id, async () => {
       const path = this.#path(of.id);
       const record = await readVolume(path);
@@ -146,7 +146,7 @@ export class StagedCopies implements VolumeStaging {
         throw preconditionError(`the received copy of volume ${of.name} is missing or incomplete on this node`);
       const content = await readFile(join(path, COMPLETE), "utf8");
       const trashEntryId = content.startsWith(IN_TRASH) ? content.slice(IN_TRASH.length) : undefined;
-      await use({ record, path, inPlace: content === IN_PLACE, trashEntryId });
+      return use({ record, path, inPlace: content === IN_PLACE, trashEntryId });
     });
   }
 

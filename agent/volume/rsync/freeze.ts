@@ -57,6 +57,10 @@ export function disturbed(reason: string): SwarmError {
   return new SwarmError("OutOfSequence", reason);
 }
 
+export function writersOf(containers: readonly Writer[], volume: string): readonly Writer[] {
+  return containers.filter((each) => writtenVolumes(each).includes(volume));
+}
+
 export function writtenVolumes(container: Writer): readonly string[] {
   const mounts = container.view().mounts.filter(({ mount }) => mount.type === Mount_Type.VOLUME && !mount.readOnly);
   return [...new Set(mounts.map(({ mount }) => mount.source))];

@@ -8,7 +8,7 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { DATA } from "../record.ts";
 import type { StoredVolume, VolumeCopies, VolumeStaging, WithSnapshot } from "../types.ts";
 import { rsyncPath } from "./command.ts";
-import { type Writer, disturbed, whileFrozen, writtenVolumes } from "./freeze.ts";
+import { type Writer, disturbed, whileFrozen, writersOf } from "./freeze.ts";
 import { type LocalCopy, earlyPass, finalPass, openLocalCopy } from "./local-copy.ts";
 import { precopy } from "./mirror.ts";
 import { checkPlain } from "./plain.ts";
@@ -61,7 +61,7 @@ interface Snapshot {
 
 async function take({ copy, deps, name }: Snapshot, signal: AbortSignal): Promise<void> {
   const { clock, containers, freezeMsMax: limitMs = FREEZE_MS_MAX } = deps;
-  const writers = (): readonly Writer[] => containers().filter((each) => writtenVolumes(each).includes(name));
+  const writers = (): readonly Writer[] => writersOf(containers(), name);
   const freeze = { writers, limitMs, clock };
   const changed = (): SwarmError => disturbed("it changed while its containers were paused");
   const finish = (): Promise<void> => whileFrozen(freeze, (soon) => finalPass(copy, changed, soon), signal);

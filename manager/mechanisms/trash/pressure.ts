@@ -1,5 +1,5 @@
 // Purges volumes before their time when their node is about to run out of disk space, oldest first and only after the
-// alert. Invariant: nothing that a deployer does purges the only copy of any data.
+// alert. Invariant: nothing that a deployer does purges a volume that has no other copy and no recent backup.
 
 import { sum } from "../../../proto/base/arrays.ts";
 import { shortList } from "../../../proto/base/text.ts";
@@ -39,7 +39,8 @@ export function relievePressure(tx: WriteTx, nodeId: string, excessBytes: number
 
 /**
  * The items that may go early, in that order. A deployer can fill the disk of any node, with images and builds if not
- * with tasks. So while the cluster has one, only data that also exists elsewhere may go.
+ * with tasks. So while the cluster has one, a volume goes only if its home or a recent backup remains. The writes since
+ * that backup go with it.
  */
 export function expendableOn(view: ReadTx, nodeId: string): readonly VolumeItem[] {
   const hasDeployers = view.users.all().some(({ spec }) => spec.role === UserRole.DEPLOYER);

@@ -41,7 +41,3 @@ export async function addToHistory(pool: Pool, dir: string, info: HistoryInfo): 
   await pool.move({ from: dir, to });
   return { ...info, dir: to };
 }
-
-export function isSnapshotId(text: string): boolean {
-  return /^[0-9a-f]{12}$/.test(text);
-}

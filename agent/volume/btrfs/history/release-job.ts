@@ -2,10 +2,10 @@
 
 import { assert } from "../../../../proto/base/assert.ts";
 import { invalid } from "../../../../proto/base/errors.ts";
+import { SNAPSHOT_ID } from "../../../../proto/model/volume/time.ts";
 import type { LocalVolumes } from "../../local.ts";
 import { copyOf } from "../../record.ts";
 import type { JobHandler } from "../../types.ts";
-import { isSnapshotId } from "./entries.ts";
 import { type HistoryDeps, takeSnapshots } from "./take.ts";
 
 /** A volume that is not a home with a size here, or has no room, gets no snapshot. */
@@ -15,7 +15,7 @@ export function snapshotHandler(deps: HistoryDeps & { readonly volumes: LocalVol
     async run({ job: { work }, signal }) {
       assert(work?.$case === "snapshot", "the job is a snapshot");
       const { id, isForCopy, volumes: names } = work.value;
-      if (!isSnapshotId(id)) throw invalid(`invalid snapshot ID ${JSON.stringify(id.slice(0, 80))}`);
+      if (!SNAPSHOT_ID.test(id)) throw invalid(`invalid snapshot ID ${JSON.stringify(id.slice(0, 80))}`);
       const sized = await volumes.sized();
       const homes = volumes.named().flatMap((record) => {
         const pool = sized.attached(volumes.stored(record));

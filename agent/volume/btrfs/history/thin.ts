@@ -3,7 +3,7 @@
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { isSpare } from "../../copy-rules.ts";
 import { type VolumeRecord, copyOf } from "../../record.ts";
-import { type Writer, whileFrozen, writtenVolumes } from "../../rsync/freeze.ts";
+import { type Writer, whileFrozen, writersOf } from "../../rsync/freeze.ts";
 import type { Pool } from "../pool.ts";
 import { hasDeletedSubvolumes } from "../subvolumes.ts";
 import { type HistoryEntry, listHistory } from "./entries.ts";
@@ -64,7 +64,7 @@ export async function makeRoom(deps: HistoryDeps, volume: Thinned, signal: Abort
     await pool.editing.run(() => freed(deps, pool, until), until);
     while (isShort(await measure(volume)) && (await remove(pool, half, until))) await freed(deps, pool, until);
   };
-  const writers = (): readonly Writer[] => containers().filter((each) => writtenVolumes(each).includes(record.name));
+  const writers = (): readonly Writer[] => writersOf(containers(), record.name);
   await whileFrozen({ writers, clock, limitMs: FREEZE_MS_MAX }, thin, signal).catch((error: unknown) => {
     if (!isSwarmError(error, "DeadlineExceeded", "OutOfSequence")) throw error;
     return thin(signal);
