@@ -11,13 +11,12 @@ import { type FileKindName, versionId } from "../../../../proto/model/secrets/fi
 import { rollbackTargetOf, runningOf } from "../../../../proto/model/service/releases.ts";
 import { type NormalizedStackVersion, Outcome } from "../../../../proto/model/service/stack-versions.ts";
 import { batchesOf } from "../../../../proto/rpc/pages.ts";
-import { mapReferences } from "../../../mechanisms/secret-store/references.ts";
 import { type Operations, checkStart } from "../../../operations/blockers.ts";
 import { subject } from "../../../operations/source.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import type { RollbackDeps } from "../../services/image.ts";
-import { withNetworkNames } from "../../services/networks.ts";
 import { belongsTo } from "../../services/ownership/stack-members.ts";
+import { exportServices } from "../export-services.ts";
 import { liveRevisions, releasesOf, stateOf } from "./history.ts";
 import { restoredSpecs } from "./restore.ts";
 import { noSuchRelease } from "./stored-files.ts";
@@ -51,12 +50,7 @@ export function* exportRelease(
     if (spec === undefined) throw gone(release, "a network");
     return belongsTo(spec, stack) ? spec : [];
   });
-  const names = new Set(specs.map(({ name }) => name));
-  const services = specs.map((spec) => {
-    const { dependsOn = [], preDeploy = false } = release.services.find(({ name }) => name === spec.name) ?? {};
-    const named = mapReferences(withNetworkNames(view, spec), (each) => ({ ...each, id: "", version: 0 }));
-    return { spec: named, preDeploy, dependsOn: dependsOn.filter(({ service }) => names.has(service)) };
-  });
+  const services = exportServices(view, specs, release);
   yield* pagesOf({ redeploy, source: release.source, warnings, networks, secrets, configs, services });
 }
 

@@ -5,12 +5,11 @@ import type { ExportReleaseResponse } from "../../../../proto/gen/releases.ts";
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
 import type { FileKindName } from "../../../../proto/model/secrets/files.ts";
 import { currentOf, runningOf } from "../../../../proto/model/service/releases.ts";
-import { mapReferences } from "../../../mechanisms/secret-store/references.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { type RollbackDeps, checkRollbackImage } from "../../services/image.ts";
-import { withNetworkNames } from "../../services/networks.ts";
 import { belongsTo } from "../../services/ownership/stack-members.ts";
 import { contentsOf } from "../../services/trash/contents.ts";
+import { exportServices } from "../export-services.ts";
 import { liveRevisions, releasesOf, stateOf } from "../releases/history.ts";
 import { restorableItem } from "./deploy.ts";
 
@@ -23,19 +22,11 @@ export function exportRemoved(
   const removed = contentsOf(view, item);
   const releases = releasesOf(removed, stack);
   const release = currentOf(releases) ?? runningOf(releases);
-  const specs = removed.services.all().map(({ spec }) => spec);
-  const names = new Set(specs.map(({ name }) => name));
-  const services = specs.map((spec) => {
+  const specs = removed.services.all().map(({ spec }) => {
     checkRollbackImage(deps, { from: undefined, to: spec });
-    const { dependsOn = [], preDeploy = false } = release?.services.find(({ name }) => name === spec.name) ?? {};
     // The volumes have these changes already, and the rollback of a failed restore would undo them.
     const mounts = spec.task.container.mounts.map((mount) => ({ ...mount, filesChange: undefined }));
-    const plain = withNetworkNames(removed, { ...withMounts(spec, mounts), dockerForm: undefined });
-    return {
-      spec: mapReferences(plain, (each) => ({ ...each, id: "", version: 0 })),
-      preDeploy,
-      dependsOn: dependsOn.filter(({ service }) => names.has(service)),
-    };
+    return { ...withMounts(spec, mounts), dockerForm: undefined };
   });
   const filesOf = (noun: FileKindName): readonly StackFile[] =>
     removed[`${noun}s`].all().map(({ spec }) => StackFile.create({ ...spec, keepsContent: true }));
@@ -50,6 +41,6 @@ export function exportRemoved(
     networks: removed.networks.all().flatMap(({ spec }) => (belongsTo(spec, stack) ? spec : [])),
     secrets: filesOf("secret"),
     configs: filesOf("config"),
-    services,
+    services: exportServices(removed, specs, release),
   };
 }
