@@ -41,7 +41,7 @@ import { yieldTo } from "./take-routes.ts";
 import { withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
 import { withRetentionOf } from "../../../proto/model/volume/schedule-warnings.ts";
 import { addedChanges, changesIn, isSameChange } from "../../mechanisms/volumes/sent-files.ts";
-import { revived } from "./trash/service.ts";
+import { restoreCompletedTasks, revived } from "./trash/service.ts";
 
 export interface Writer {
   readonly tx: WriteTx;
@@ -94,6 +94,7 @@ export function writeService(writer: Writer, step: NormalizedStep): NormalizedSt
   checkAgainstCluster(tx, { id: service.id, spec }, before);
   const written = takeMaintenanceMode(tx, writer.deployment.id, step.halts === true ? halted(service) : service);
   put({ ...writer, newId: () => revisionIdOf(step) }, written, "stack deploy");
+  if (before === undefined) restoreCompletedTasks(writer, written);
   return { ...remembered, sentFiles, objectId: service.id, specVersion: service.specVersion, backups: spec.backups };
 }
 

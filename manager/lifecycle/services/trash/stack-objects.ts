@@ -22,11 +22,14 @@ import { serviceWithCounts } from "../counts.ts";
 import { halted } from "../halted.ts";
 import { specAfterFailedDeploy } from "../last-working.ts";
 import { belongsTo } from "../ownership/stack-members.ts";
+import { completedScriptTasks } from "../scripts.ts";
 import { type CopySet, hasCopy } from "./copies.ts";
 import { fileObjects } from "./file.ts";
 
 /** Keeps the item small. Further volumes are still found by their label. */
 const VOLUMES_MAX = 500;
+/** A restore writes a script's tasks in the transaction that creates its service. */
+const SCRIPT_TASKS_MAX = 100;
 
 export function servicesIn(view: ReadTx, stack: string): readonly NormalizedService[] {
   return deployedServices(view).filter(({ spec }) => belongsTo(spec, stack));
@@ -61,6 +64,7 @@ export function stackObjects(view: ReadTx, stack: string, nowMs: number): readon
     running?.outcome === Outcome.COMPLETE ||
     last.some(({ id, state }) => id === running?.deploymentId && state === DeploymentState.COMPLETE);
   const credentials = services.flatMap(({ id }) => view.registryCredentials.byService(id));
+  const completed = services.flatMap((service) => completedScriptTasks(view, service).slice(0, SCRIPT_TASKS_MAX));
   const restorable = services.map((service) => {
     // An update that has not succeeded could make every restore fail.
     const spec = isComplete ? service.spec : specAfterFailedDeploy(view, service, nowMs);
@@ -75,6 +79,7 @@ export function stackObjects(view: ReadTx, stack: string, nowMs: number): readon
     ...of("network", networks),
     ...files,
     ...of("registryCredential", credentials),
+    ...of("task", completed),
     ...of("service", restorable),
   ];
 }

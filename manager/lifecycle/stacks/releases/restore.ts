@@ -5,11 +5,9 @@ import { asWarning } from "../../../../proto/base/warning.ts";
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
 import type { NormalizedService, NormalizedServiceSpec as Spec } from "../../../../proto/model/objects.ts";
 import { withScaledCount } from "../../../../proto/model/service/autoscale.ts";
-import { isJob } from "../../../../proto/model/service/mode.ts";
-import { TaskState } from "../../../../proto/model/task/state.ts";
 import { withKeptCopies } from "../../../../proto/model/volume/kept-copies.ts";
 import { withRetentionOf } from "../../../../proto/model/volume/schedule-warnings.ts";
-import { isFinished, slotsOf } from "../../../mechanisms/orchestrator/slots.ts";
+import { slotsOf } from "../../../mechanisms/orchestrator/slots.ts";
 import { protectedRollback, rollbackText } from "../../../mechanisms/routing/protection/rollback.ts";
 import { liveServiceNamed } from "../../../persistence/store/lookups.ts";
 import { revisionsIn } from "../../../persistence/store/revisions.ts";
@@ -17,6 +15,7 @@ import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { type RollbackDeps, checkRollbackImage } from "../../services/image.ts";
 import { makesSameTasks } from "../../services/last-working.ts";
 import { belongsTo } from "../../services/ownership/stack-members.ts";
+import { completedScriptTasks } from "../../services/scripts.ts";
 import { type Restore, fileRestorer } from "./restore-files.ts";
 
 /** Throws FailedPrecondition if the release is incomplete, or its images or files are gone. */
@@ -67,12 +66,6 @@ function merged(
 
 /** A Compose service that runs a script, such as a migration, is no job, so any other spec would start it. */
 function isFinishedScript(view: ReadTx, service: NormalizedService): boolean {
-  const { endpoint, routes, task } = service.spec;
-  if (task.composeLifecycle !== true || isJob(service.spec) || routes !== undefined || endpoint.ports.length > 0)
-    return false;
-  const slots = slotsOf(view, service.id);
-  return (
-    slots.length > 0 &&
-    slots.every(({ current }) => current.status.state === TaskState.COMPLETE && isFinished(current, service))
-  );
+  const completed = service.spec.task.composeLifecycle === true ? completedScriptTasks(view, service).length : 0;
+  return completed > 0 && completed === slotsOf(view, service.id).length;
 }

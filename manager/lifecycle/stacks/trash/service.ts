@@ -3,17 +3,22 @@
 import type { Redeploy } from "../../../../proto/gen/stacks.ts";
 import { CredentialState, newestFirst } from "../../../../proto/model/image/registry-credentials.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
+import { TaskState } from "../../../../proto/model/task/state.ts";
+import { newTask } from "../../../mechanisms/orchestrator/new-task.ts";
 import type { NewId } from "../../../mechanisms/passes/pass.ts";
 import { currentCopies } from "../../../mechanisms/volumes/backups/source.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import type { NormalizedDeployment } from "../../../../proto/model/service/stack.ts";
 import { removedStack, trashedStackOf } from "../../services/trash/contents.ts";
 
+interface Writer {
+  readonly tx: WriteTx;
+  readonly deployment: NormalizedDeployment;
+  readonly newId: NewId;
+}
+
 /** Stores its registry credentials, and returns the service, which is not stored yet. Other deploys leave it as it is. */
-export function revived(
-  { deployment, newId, tx }: { readonly tx: WriteTx; readonly deployment: NormalizedDeployment; readonly newId: NewId },
-  service: NormalizedService,
-): NormalizedService {
+export function revived({ deployment, newId, tx }: Writer, service: NormalizedService): NormalizedService {
   const removed = removedStack(tx, deployment);
   const [earlier] = removed?.services.byName(service.spec.name) ?? [];
   if (removed === undefined || earlier === undefined) return service;
@@ -25,11 +30,30 @@ export function revived(
   return { ...service, firstPull, inheritsMetadata, maintenance, optionalLimits, plainLogins, spreadVolumes };
 }
 
-/** Whether the job had completed. A migration does not count if a volume is gone, because the new one needs it again. */
+/** Fills the slots in which a script had completed, so that it does not run on the restored data. */
+export function restoreCompletedTasks({ deployment, newId, tx }: Writer, service: NormalizedService): void {
+  const removed = removedStack(tx, deployment);
+  const [earlier] = removed?.services.byName(service.spec.name) ?? [];
+  if (removed === undefined || earlier === undefined || startsEmpty(tx, deployment)) return;
+  for (const task of removed.tasks.byService(earlier.id)) {
+    const { endedAtMs, nodeId, restartedAtMs, restarts, runningAtMs, slot } = task;
+    const options = { slot, nodeId, id: newId(), now: tx.atMs, delayMs: 0, restarts: { restarts, restartedAtMs } };
+    const status = { ...task.status, container: undefined };
+    const ended = { nodeId, status, runningAtMs, endedAtMs, desiredState: TaskState.SHUTDOWN };
+    tx.tasks.create({ ...newTask(tx, service, options), ...ended });
+  }
+}
+
+/** Whether the job had completed, and must not run again. */
 export function hasRunBefore(view: ReadTx, redeploy: Redeploy, { name }: NormalizedServiceSpec): boolean {
-  const volumes = trashedStackOf(view.trashItems.get(redeploy.trashItemId ?? ""))?.volumes ?? [];
   const [job] = removedStack(view, redeploy)?.services.byName(name) ?? [];
-  return job?.jobStatus?.halted === true && volumes.every((volume) => hasVolume(view, volume));
+  return job?.jobStatus?.halted === true && !startsEmpty(view, redeploy);
+}
+
+/** New volumes need the migrations and seeds again. If even one volume is back, those could overwrite its data. */
+function startsEmpty(view: ReadTx, { trashItemId = "" }: Pick<Redeploy, "trashItemId">): boolean {
+  const volumes = trashedStackOf(view.trashItems.get(trashItemId))?.volumes ?? [];
+  return volumes.length > 0 && !volumes.some((volume) => hasVolume(view, volume));
 }
 
 /** Includes a volume that was just restored, and that its node has yet to report. */
