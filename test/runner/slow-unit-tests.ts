@@ -14,6 +14,7 @@ export const SLOW_UNIT_TESTS: FileList = {
   "trash/properties.test.ts": "weeks of random commands that destroy data, and the restores of all of it",
   "trash/conflicts.test.ts": "sets up two stacks with backups for each pair of operations",
   "trash/lifetime.test.ts": "counts three days in minutes, and fills the trash",
+  "trash/stacks.test.ts": "removes and restores stacks with volumes, and waits hours for their schedules",
   "stacks/trash.test.ts": "deploys and restores dozens of stacks, some larger than a transaction",
   "stacks/rollback-with-data.test.ts": "deploys dozens of releases",
   "stacks/rollback-with-data-failures.test.ts": "repeats a rollback with a failure or cancellation at every step",

@@ -1,8 +1,9 @@
-// A deployer removes a stack with its volumes, and restores it without the project's files.
+// Removes stacks with their volumes on real nodes, and restores them without the projects' files.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestLab } from "../cluster/support/test-lab.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
 import { Project } from "../compose/support/project.ts";
 
 const lab = await openTestLab({ name: "restack", workers: 1 });
@@ -56,4 +57,61 @@ test("trash restore undoes down -v, and the stack can then be rolled back", asyn
   assert.match(await project.run("down"), /tsswarm trash restore shop/);
   await project.run("trash", "restore", "shop");
   assert.equal(await state(), "one hello key-one conf-one sent-one rows hit");
+});
+
+const GATED = `services:
+  db:
+    image: tsswarm/demo:1
+    command: [sh, -c, "[ ! -e /data/broken ] && exec sleep 600"]
+    restart: "no"
+    stop_grace_period: 0s
+    volumes: [data:/data]
+    deploy: { update_config: { monitor: 1s } }
+volumes: { data: { driver_opts: { size: 128M } } }`;
+
+test("a volume with a size keeps its data through a restore that fails and its repetition", async () => {
+  const project = new Project(lab, "bank", { "compose.yml": GATED });
+  await project.run("up");
+  await project.exec("db", "echo rows > /data/rows; : > /data/broken");
+  await project.run("down", "-v");
+  await assert.rejects(lab.run("trash", "restore", "bank"), /still in the trash/);
+  await lab.run("trash", "restore", "bank", "--no-rollback", "--detach");
+  await lab.run("service", "update", "--args", "sleep 600", "bank_db");
+  assert.equal((await lab.run("exec", "bank_db", "cat", "/data/rows")).trim(), "rows");
+});
+
+const SEEDED = `services:
+  seed:
+    image: tsswarm/demo:1
+    command: [sh, -c, "echo seeded > /data/rows"]
+    volumes: [data:/data]
+  web:
+    image: tsswarm/demo:1
+    command: [/bin/busybox, httpd, -f, -h, /data]
+    stop_grace_period: 0s
+    volumes: [data:/data]
+    depends_on: [seed]
+    deploy: { update_config: { monitor: 1s } }
+    x-tsswarm: { routes: "wiki.test:80,tls=none" }
+volumes: { data: { driver_opts: { size: 128M, replicas: 2, replica-interval: 10s } } }`;
+
+test("a restored stack serves its route and replicates its volume, and its seed does not run again", async () => {
+  const project = new Project(lab, "wiki", { "compose.yml": SEEDED });
+  const untilReplicated = (): Promise<boolean> => {
+    const list = ["volume", "ls", "--cluster", "-f", "status=replica", "--format", "{{.Name}} {{.ReplicaAge}}"];
+    const find = async (): Promise<true | undefined> => /^wiki_data \w+$/m.test(await lab.run(...list)) || undefined;
+    return eventually(find, () => "a replica", { stepMs: 500 });
+  };
+  const curl = ["curl", "-s", "--noproxy", "*", "--connect-to", `::${lab.address("m1")}:`, "http://wiki.test/rows"];
+  await project.run("up");
+  await project.exec("web", "echo edited > /data/rows");
+  await untilReplicated();
+  await project.run("down", "-v");
+  await lab.run("trash", "restore", "wiki");
+  assert.equal((await lab.on("m1", curl)).stdout, "edited\n");
+  await untilReplicated();
+  assert.doesNotMatch(await lab.run("trash", "ls"), /wiki/);
+  await project.run("logs");
+  await project.run("up");
+  assert.equal((await lab.on("m1", curl)).stdout, "edited\n");
 });

@@ -94,7 +94,7 @@ export function writeService(writer: Writer, step: NormalizedStep): NormalizedSt
   checkAgainstCluster(tx, { id: service.id, spec }, before);
   const written = takeMaintenanceMode(tx, writer.deployment.id, step.halts === true ? halted(service) : service);
   put({ ...writer, newId: () => revisionIdOf(step) }, written, "stack deploy");
-  if (before === undefined) restoreCompletedTasks(writer, written);
+  if (before === undefined && step.halts === true) restoreCompletedTasks(writer, written);
   return { ...remembered, sentFiles, objectId: service.id, specVersion: service.specVersion, backups: spec.backups };
 }
 

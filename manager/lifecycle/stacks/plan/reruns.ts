@@ -47,10 +47,10 @@ export function withReruns(draft: Draft, changes: readonly ServiceChange[]): rea
 
 /**
  * Whether the job gets its spec without running. An old migration must not run against the new schema, neither in a
- * rollback nor in a later change that deploys no files.
+ * rollback nor in a later change that deploys no files. In a restore from the trash, this also applies to scripts.
  */
 export function halts({ real, redeploy }: Draft, { before, spec }: Pick<ServiceChange, "before" | "spec">): boolean {
-  if (redeploy?.trashItemId !== undefined) return isJob(spec) && hasRunBefore(real, redeploy, spec);
+  if (redeploy?.trashItemId !== undefined) return hasRunBefore(real, redeploy, spec);
   if (redeploy === undefined || redeploy.isPromotion === true) return false;
   return isJob(spec) && (redeploy.isRollback || before?.jobStatus?.halted === true);
 }

@@ -34,7 +34,7 @@ export function revived({ deployment, newId, tx }: Writer, service: NormalizedSe
 export function restoreCompletedTasks({ deployment, newId, tx }: Writer, service: NormalizedService): void {
   const removed = removedStack(tx, deployment);
   const [earlier] = removed?.services.byName(service.spec.name) ?? [];
-  if (removed === undefined || earlier === undefined || startsEmpty(tx, deployment)) return;
+  if (removed === undefined || earlier === undefined) return;
   for (const task of removed.tasks.byService(earlier.id)) {
     const { endedAtMs, nodeId, restartedAtMs, restarts, runningAtMs, slot } = task;
     const options = { slot, nodeId, id: newId(), now: tx.atMs, delayMs: 0, restarts: { restarts, restartedAtMs } };
@@ -44,16 +44,17 @@ export function restoreCompletedTasks({ deployment, newId, tx }: Writer, service
   }
 }
 
-/** Whether the job had completed, and must not run again. */
+/**
+ * Whether the job or script had completed, and must not run again. If all volumes are lost, the new ones need their
+ * migrations and seeds. Decide it before the deploy creates those.
+ */
 export function hasRunBefore(view: ReadTx, redeploy: Redeploy, { name }: NormalizedServiceSpec): boolean {
-  const [job] = removedStack(view, redeploy)?.services.byName(name) ?? [];
-  return job?.jobStatus?.halted === true && !startsEmpty(view, redeploy);
-}
-
-/** New volumes need the migrations and seeds again. If even one volume is back, those could overwrite its data. */
-function startsEmpty(view: ReadTx, { trashItemId = "" }: Pick<Redeploy, "trashItemId">): boolean {
-  const volumes = trashedStackOf(view.trashItems.get(trashItemId))?.volumes ?? [];
-  return volumes.length > 0 && !volumes.some((volume) => hasVolume(view, volume));
+  const removed = removedStack(view, redeploy);
+  const [earlier] = removed?.services.byName(name) ?? [];
+  if (removed === undefined || earlier === undefined) return false;
+  const volumes = trashedStackOf(view.trashItems.get(redeploy.trashItemId ?? ""))?.volumes ?? [];
+  if (volumes.length > 0 && !volumes.some((volume) => hasVolume(view, volume))) return false;
+  return earlier.jobStatus?.halted === true || removed.tasks.byService(earlier.id).length > 0;
 }
 
 /** Includes a volume that was just restored, and that its node has yet to report. */
