@@ -31,7 +31,7 @@ export function addTrash(command: Command, context: Context): void {
   command
     .command("ls")
     .alias("list")
-    .description("List the stacks, volumes and backups that can be restored")
+    .description("List the stacks, volumes, backups and secrets that can be restored")
     .option("-f, --filter <filter>", "Provide filter values (id, kind, name, node, stack)", collectFilter)
     .option("--format <string>", FORMAT_HELP)
     .option("--no-trunc", "Do not truncate output")
@@ -40,7 +40,7 @@ export function addTrash(command: Command, context: Context): void {
 
   command
     .command("restore")
-    .description("Restore a stack with its volumes, a volume, or backups")
+    .description("Restore a stack with its volumes, a volume, backups or a secret")
     .argument("<name>", "Its name or ID")
     .option("--as <string>", "Restore under this name")
     .option("-d, --detach", "Exit without waiting for the restore")

@@ -152,6 +152,7 @@ before(async () => {
   await run("config create page -", { input: "closed" });
   await run("secret create spare -", { input: MARKERS.secret });
   await run("secret set spare -", { input: `${MARKERS.secret}-2` });
+  for (const line of ["secret rm spare", "trash restore spare"]) await run(line);
   const deploy = `stack deploy --with-registry-auth -c ${FILE} bank`;
   writeFileSync(PHRASE, "a passphrase for the test");
   mkdirSync(REPOSITORY);

@@ -1,5 +1,5 @@
 // Deletes unused versions of secrets and configs: all versions of a removed one, and old versions that no service uses
-// or can roll back to and that no live task has. Recent content of a stack's secret goes to the trash.
+// or can roll back to and that no live task has. Recent content of a secret goes to the trash.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { fileReferences } from "../../../proto/model/secrets/files.ts";

@@ -37,7 +37,7 @@ import { isMigrationRecord } from "../../../proto/model/migration-record.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { limitedUser } from "../../../proto/model/users/permissions.ts";
 import { removerOf } from "../services/trash/copies.ts";
-import { copyFile } from "../services/trash/file.ts";
+import { copyFile, trashStackOf } from "../services/trash/file.ts";
 import { checkRoomForCopies } from "../services/trash/room.ts";
 
 export async function createFile(
@@ -51,7 +51,7 @@ export async function createFile(
   await store.update((tx) => {
     // A migration from Docker begins by storing its record.
     if (noun === "config" && isMigrationRecord(spec.labels)) checkStart(operations, tx, { kind: "migration" });
-    checkRoomForCopies(tx, { stack: spec.labels[STACK_LABEL], user: limitedUser(context) });
+    checkRoomForCopies(tx, { stack: trashStackOf(noun, spec), user: limitedUser(context) });
     addFile(tx, noun, { id, spec, data });
   });
   return findFile(store.view(), noun, id);
@@ -136,8 +136,9 @@ export async function removeFile(
   checkUnused(store.view(), noun, file);
   const trash = await copyFile(store, { ...removerOf(deps, context), noun, file });
   await store.update((tx) => {
+    const current = findFile(tx, noun, file.id);
     trash(tx);
-    dropFile(tx, noun, findFile(tx, noun, file.id));
+    dropFile(tx, noun, current);
   });
   return { id: file.id };
 }

@@ -41,8 +41,9 @@ export function removerOf({ random }: { readonly random: Random }, context: Call
 }
 
 /**
- * Whether what is removed from the stack goes to the trash. Nothing can be stored there during an upgrade, so a
- * deployer then gets FailedPrecondition. An admin, who could purge it anyway, can still remove a stack that does harm.
+ * Whether what is removed from the stack goes to the trash. `stack` is empty for a secret or config without one. Nothing
+ * can be stored there during an upgrade, so a deployer then gets FailedPrecondition. An admin, who could purge it anyway,
+ * can still remove a stack that does harm.
  */
 export function usesTrash(
   tx: WriteTx,
@@ -55,7 +56,7 @@ export function usesTrash(
   const expiry = expiryOf(tx, stack);
   // An object that was created before the expiry may be what is left of an earlier stack.
   const isPreview = expiry !== undefined && expiry.sinceMs > 0 && createdAtMs >= expiry.meta.createdAtMs;
-  if (stack === "" || isPreview) return false;
+  if (isPreview) return false;
   if (tx.allows(TRASH) || user === undefined) return tx.allows(TRASH);
   throw preconditionError(
     `this could not be undone, because stack ${stack} has no trash until the cluster's upgrade is finished: wait for that, or ask an admin`,
@@ -92,10 +93,9 @@ export function addItem(
   addToTrash(tx, { id: id(), name, stack, content });
 }
 
-export function changedMeanwhile(stack: string): SwarmError {
-  return preconditionError(
-    `another command has just changed stack ${stack}, so this one changed nothing: run it again`,
-  );
+/** `subject` is such as "stack shop". */
+export function changedMeanwhile(subject: string): SwarmError {
+  return preconditionError(`another command has just changed ${subject}, so this one changed nothing: run it again`);
 }
 
 /** The copy, and its payload unless the stack has an equal one. They are compared, because a hash would reveal a weak secret. */

@@ -1,4 +1,4 @@
-// Moves the earlier content of a stack's secret to the trash when nothing can roll back to it any more. A few more
+// Moves the earlier content of a secret to the trash when nothing can roll back to it any more. A few more
 // changes would otherwise destroy a key that was overwritten minutes ago.
 
 import type { NormalizedFileVersion } from "../../../../proto/model/objects.ts";

@@ -1,5 +1,6 @@
-// Moves a secret or config of a stack to the trash on its own.
+// Moves a secret or config to the trash on its own, whether or not it belongs to a stack.
 
+import { isMigrationRecord } from "../../../../proto/model/migration-record.ts";
 import type { NormalizedFile } from "../../../../proto/model/objects.ts";
 import { type FileKindName, versionId } from "../../../../proto/model/secrets/files.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
@@ -17,10 +18,22 @@ interface FileRemoval extends Remover {
   readonly isReplaced?: boolean;
 }
 
+/**
+ * The stack of the item that the file would get, which is empty if it has none. Undefined for the record of a migration,
+ * which skips the trash because each of the migration's steps rewrites it.
+ */
+export function trashStackOf(
+  noun: FileKindName,
+  { labels }: Pick<NormalizedFile["spec"], "labels">,
+): string | undefined {
+  return noun === "config" && isMigrationRecord(labels) ? undefined : (labels[STACK_LABEL] ?? "");
+}
+
 /** Returns the write that adds the item, for the transaction that removes the content. */
 export async function copyFile(store: Store, removal: FileRemoval): Promise<(tx: WriteTx) => void> {
   const { file, isReplaced = false, noun } = removal;
-  const stack = file.spec.labels[STACK_LABEL] ?? "";
+  const stack = trashStackOf(noun, file.spec);
+  if (stack === undefined) return () => undefined;
   const setId = removal.newId();
   const isNeeded = store.dryRun(
     (tx) =>
@@ -34,7 +47,7 @@ export async function copyFile(store: Store, removal: FileRemoval): Promise<(tx:
     await storeCopies(store, { stack, setId }, originals);
   }
   return (tx) => {
-    if (stack !== "" && tx[`${noun}s`].get(file.id)?.current !== file.current) throw changedMeanwhile(stack);
+    if (tx[`${noun}s`].get(file.id)?.current !== file.current) throw changedMeanwhile(`${noun} ${file.spec.name}`);
     if (isNeeded) addItem(tx, { ...removal, stack, name: file.spec.name }, { setId, part: noun });
   };
 }

@@ -42,7 +42,7 @@ export async function copyForStackRemoval(store: Store, removal: StackRemoval): 
   return (tx) => {
     if (servicesIn(tx, stack).length === 0) return;
     const set = openSets(tx, stack).findLast((each) => isExact(tx, each));
-    if (set === undefined) throw changedMeanwhile(stack);
+    if (set === undefined) throw changedMeanwhile(`stack ${stack}`);
     addItem(tx, { ...removal, name: stack }, describeSet(tx, set));
   };
 }
@@ -58,7 +58,7 @@ export function trashWithLastService(tx: WriteTx, removal: ServiceRemoval): void
   const stack = stackToCopy(tx, removal);
   if (stack === undefined || servicesIn(tx, stack).length > 1) return;
   const [set] = openSets(tx, stack);
-  if (set === undefined) throw changedMeanwhile(stack);
+  if (set === undefined) throw changedMeanwhile(`stack ${stack}`);
   addItem(tx, { ...removal, stack, name: stack }, describeSet(tx, set));
 }
 
@@ -66,7 +66,7 @@ function stackToCopy(tx: WriteTx, { service, undoesCreate, user }: ServiceRemova
   const stack = service.spec.labels[STACK_LABEL] ?? "";
   // The caller only claims to undo a creation, so the stack must have no other history.
   const isFirst = service.revision === 1 && tx.stackVersions.byStack(stack).every(isOnlyOf(tx, service));
-  if (isOneOff(service.spec) || (undoesCreate === true && isFirst)) return undefined;
+  if (stack === "" || isOneOff(service.spec) || (undoesCreate === true && isFirst)) return undefined;
   return usesTrash(tx, { stack, user }) ? stack : undefined;
 }
 
@@ -100,7 +100,7 @@ async function copyFiles(store: Store, removal: StackRemoval): Promise<(tx: Writ
     for (const file of store.view()[`${noun}s`].all())
       if (belongsTo(file.spec, removal.stack)) writes.push(await copyFile(store, { ...removal, noun, file }));
   return (tx) => {
-    if (goesAsWhole(tx, removal)) throw changedMeanwhile(removal.stack);
+    if (goesAsWhole(tx, removal)) throw changedMeanwhile(`stack ${removal.stack}`);
     for (const write of writes) write(tx);
   };
 }

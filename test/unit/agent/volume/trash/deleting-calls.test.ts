@@ -34,6 +34,7 @@ const activateJob: Exercise = async (node) => {
 /** It removes tasks, and so their anonymous volumes, which anonymous.test.ts covers. Named volumes stay. */
 const TASKS = "removes tasks";
 const NO_DATA = "deletes no data of a volume";
+const FILES = "moves a secret or config to the trash, which test/unit/manager/lifecycle/secrets/trash.test.ts covers";
 const BACKUPS = "deletes backups, which have their own trash";
 
 const CALLS: Readonly<Record<string, readonly Exercise[] | string>> = {
@@ -62,6 +63,7 @@ const CALLS: Readonly<Record<string, readonly Exercise[] | string>> = {
       TASKS,
     ]),
   ),
+  ...Object.fromEntries(["removeFile", "DELETE /secrets/{ref}", "DELETE /configs/{ref}"].map((call) => [call, FILES])),
   "DELETE /containers/{ref}": "removes a standalone container's anonymous volumes, by the rule of removeVolume",
   "POST /containers/prune": "removes no volumes",
   ...Object.fromEntries(
@@ -70,7 +72,6 @@ const CALLS: Readonly<Record<string, readonly Exercise[] | string>> = {
       ...["cancelVolumeRestore", "startRestoreTest", "cancelRestoreTest", "scheduleRestoreTest"],
       ...["removeImage", "pruneImages", "DELETE /images/{ref}", "POST /images/prune", "POST /build/prune"],
       ...["removeNetwork", "pruneNetworks", "DELETE /networks/{ref}", "POST /networks/prune", "DELETE /plugins/{ref}"],
-      ...["removeFile", "DELETE /secrets/{ref}", "DELETE /configs/{ref}"],
       ...["removeUser", "removeWebhook", "removeRegistryLogin"],
     ].map((call) => [call, NO_DATA]),
   ),
