@@ -4,13 +4,15 @@ import { preconditionError } from "../../../proto/base/errors.ts";
 import { shortList } from "../../../proto/base/text.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { type ImageVolumes, Mount_Type } from "../../../proto/gen/specs.ts";
-import { anonymousPaths } from "../../../proto/model/image/volumes.ts";
+import { repositoryOfImage } from "../../../proto/model/image/reference.ts";
+import { anonymousPaths, uncoveredPaths } from "../../../proto/model/image/volumes.ts";
 import { isMigrated } from "../../../proto/model/migrated.ts";
-import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { isGlobal, isJob, replicasOf } from "../../../proto/model/service/mode.ts";
 import { isKeepable, isSlotsOwnVolume } from "../../../proto/model/volume/anonymous.ts";
 import { isPlugin } from "../../../proto/model/volume/drivers.ts";
 import { isSingleReplica } from "../../../proto/model/volume/storage.ts";
+import { revisionsOf } from "../../persistence/store/revisions.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 import { keepsAnonymousVolumes } from "../../mechanisms/volumes/anonymous.ts";
 import { fieldError } from "../../mechanisms/validation/fields.ts";
@@ -21,12 +23,13 @@ const PATHS_SHOWN_MAX = 3;
 export function checkAnonymousVolumes(
   view: ReadTx,
   spec: NormalizedServiceSpec,
-  before: NormalizedServiceSpec | undefined,
+  service: NormalizedService | undefined,
 ): void {
   const { anonymousVolumes: setting, name } = spec;
   if (setting !== undefined && setting !== "keep" && setting !== "discard")
     throw fieldError("anonymous_volumes", `it must be "keep" or "discard", not ${JSON.stringify(setting)}`);
-  if (setting !== undefined || before === undefined || !isSingleReplica(before) || isSingleReplica(spec)) return;
+  if (setting !== undefined || service === undefined || !isSingleReplica(service.spec) || isSingleReplica(spec)) return;
+  const before = service.spec;
   // A mount without a source counts too if the service has a replica: its volume is named and kept once the task has
   // started, which may be happening now.
   const pathsOf = ({ task }: NormalizedServiceSpec): readonly string[] =>
@@ -35,7 +38,9 @@ export function checkAnonymousVolumes(
         (mount) => !mount.readOnly && (isSlotsOwnVolume(mount) || (isKeepable(mount) && replicasOf(before) !== 0)),
       )
       .map(({ target }) => target);
-  const paths = pathsOf(spec).filter((path) => pathsOf(before).includes(path));
+  const paths = pathsOf(spec).filter(
+    (path) => pathsOf(before).includes(path) && !hadOnePerReplica(view, service, path),
+  );
   // The error asks for --anonymous-volumes, which cannot be stored until the upgrade is finished.
   if (paths.length === 0 || isGlobal(spec) || !isMigrated(view, 5)) return;
   throw preconditionError(
@@ -43,6 +48,20 @@ export function checkAnonymousVolumes(
       `run "tsswarm service update --anonymous-volumes keep ${name}" to give each replica its own, or use "discard" ` +
       "if the data is disposable (in a stack file, x-tsswarm.anonymous_volumes)",
   );
+}
+
+/**
+ * Whether several replicas of the same program have run with an anonymous volume each at that path. Returning to that
+ * needs no choice, and the volume that was kept meanwhile stays with its slot.
+ */
+function hadOnePerReplica(view: ReadTx, { id, spec: current }: NormalizedService, path: string): boolean {
+  const repository = repositoryOfImage(current.task.container.image);
+  return revisionsOf(view, id).some(({ spec }) => {
+    const { image, mounts } = spec.task.container;
+    const others = mounts.filter((mount) => !isKeepable(mount) && !isSlotsOwnVolume(mount));
+    const isSame = repositoryOfImage(image) === repository && uncoveredPaths(others, [path]).length > 0;
+    return isSame && spec.anonymousVolumes === undefined && !isSingleReplica(spec);
+  });
 }
 
 /**

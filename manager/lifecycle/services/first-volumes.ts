@@ -72,7 +72,9 @@ function newMounts(view: ReadTx, spec: Spec, paths: readonly string[]): readonly
 }
 
 function checkReachable(spec: Spec, used: readonly KeptVolume[]): void {
-  const isSplit = !isGlobal(spec) && !isSingleReplica(spec);
+  // If a second slot has left a volume, each replica already had its own.
+  const hadSeveral = used.some(({ copy }) => copy.name.endsWith(".2"));
+  const isSplit = !isGlobal(spec) && !isSingleReplica(spec) && !hadSeveral;
   const missed = used.find(({ isOfGlobalService }) => isSplit || isOfGlobalService !== isGlobal(spec));
   if (spec.anonymousVolumes !== undefined || missed === undefined) return;
   const { copy, isOfGlobalService, path } = missed;

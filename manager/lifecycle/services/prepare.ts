@@ -91,7 +91,7 @@ export function checkAgainstCluster(
   checkInertSettings(view, spec, before?.spec);
   checkConflicts(view, id, spec);
   checkNoNewBypass(spec, before?.spec);
-  checkAnonymousVolumes(view, spec, before?.spec);
+  checkAnonymousVolumes(view, spec, before);
   checkSidecars(view, spec, before?.spec);
   checkHostSysctls(view, spec, before?.spec);
   checkVolumeSizes(view, spec, before);

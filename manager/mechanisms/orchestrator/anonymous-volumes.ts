@@ -16,7 +16,7 @@ import { wantsToRun, isTerminal } from "../../../proto/model/task/state.ts";
 import { newKeptMount } from "../volumes/kept-names.ts";
 import { hasStarted, usesOf } from "../volumes/uses.ts";
 import { replaceTask } from "./new-task.ts";
-import { keepsAnonymousVolumes } from "../volumes/anonymous.ts";
+import { keepsAnonymousVolumes, keepsVolumesOfTasks } from "../volumes/anonymous.ts";
 import { type Mount, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { isDown } from "../../../proto/model/node.ts";
@@ -121,7 +121,7 @@ function dataOf(
   const hasNames = spec.task.container.mounts.some((mount) => isKeptVolume(mount) || isKeptCopy(mount));
   const isDue = isFinished || isEnding || hasNames || grown.has(service.id);
   const copies = isDue && !isOnOldNode ? keptCopiesOf(tx, { service, task }) : [];
-  const isKept = keepsAnonymousVolumes(spec) || (!isFinished && grown.has(service.id));
+  const isKept = keepsVolumesOfTasks(tx, service) || (!isFinished && grown.has(service.id));
   if (!isDue || !isKept || (isFinished ? pendingDelete : isOnOldNode)) return { copies, volumes: [] };
   const files = mounts.map(declaredCopy).filter(isKeepableCopy);
   const paths = (task.status.container?.anonymousVolumes?.paths ?? []).filter(

@@ -88,8 +88,10 @@ export class Ledger {
   }
 
   createService(): void {
-    this.#spread.clear();
     const homed = this.#writes.flatMap(({ isCommon, mount, phase }) => (isCommon && phase !== "run" ? mount : []));
+    // Kept anonymous volumes outlive their service, and stay with their slots.
+    for (const mount of this.#spread)
+      if (MOUNTS[mount].scope !== "anonymous" || !homed.includes(mount)) this.#spread.delete(mount);
     this.#homeless = new Set(this.#sequence.mounts.filter((mount) => !homed.includes(mount)));
   }
 

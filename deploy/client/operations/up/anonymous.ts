@@ -8,7 +8,7 @@ import type { StackService } from "../../../../proto/gen/stacks.ts";
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
 import { uncoveredPaths } from "../../../../proto/model/image/volumes.ts";
 import { type NormalizedService, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
-import { isJob } from "../../../../proto/model/service/mode.ts";
+import { isJob, replicasOf } from "../../../../proto/model/service/mode.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { anonymousKey, inFirstSlot, isKeptAnonymous } from "../../../../proto/model/volume/project-volumes.ts";
 import { isSingleReplica } from "../../../../proto/model/volume/storage.ts";
@@ -34,8 +34,9 @@ export function withKeptVolumes(
   if (!isShared && spec.anonymousVolumes === "discard") return service;
   // The managers have named these, and another name would leave their data behind.
   if (!isShared && had.length === 0 && before?.mounts.some(isKeptVolume) === true) return service;
-  // A service that is scaled up keeps what it has.
-  if (!isShared && (isJob(spec) || (!isSingleReplica(spec) && had.length === 0))) return service;
+  // A service that is scaled up, or down to 0, keeps what it has.
+  const gainsNames = isSingleReplica(spec) && (before === undefined || replicasOf(spec) !== 0);
+  if (!isShared && (isJob(spec) || (!gainsNames && had.length === 0))) return service;
   // A failed lookup of the image must not unmount its volumes.
   const ofImage = uncoveredPaths(mounts, service.imageVolumes?.paths ?? had);
   const added = sortedBy(ofImage, String).map((target) => Mount.create({ type: Mount_Type.VOLUME, target }));

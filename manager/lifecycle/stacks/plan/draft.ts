@@ -6,10 +6,12 @@ import type { WarningText } from "../../../../proto/base/warning.ts";
 import type { DataFill } from "../../../../proto/gen/data-fills.ts";
 import type { NormalizedServiceSpec, NormalizedFileVersion } from "../../../../proto/model/objects.ts";
 import { type NormalizedStep, type NormalizedDeployment, stepTitle } from "../../../../proto/model/service/stack.ts";
+import { isSingleReplica } from "../../../../proto/model/volume/storage.ts";
 import type { Kind, Objects } from "../../../persistence/store/kinds.ts";
 import { Tables } from "../../../persistence/store/tables.ts";
 import { Transactions } from "../../../persistence/store/transaction.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
+import { belongsTo } from "../../services/ownership/stack-members.ts";
 import { applyStep } from "../apply.ts";
 import { newStep } from "../deployments.ts";
 import { stagedContent } from "../secrets.ts";
@@ -23,7 +25,7 @@ export interface DraftStep {
 
 /** Objects processed before yielding to the event loop. */
 const BATCH_SIZE = 25;
-/** Tasks and revisions are not copied, because they are numerous and do not affect the plan. */
+/** Tasks and most revisions are not copied, because they are numerous and do not affect the plan. */
 const COPIED = [
   "cluster",
   "node",
@@ -90,6 +92,10 @@ export class Draft {
     this.real = options.real;
     this.view = { ...this.#tables.reads, version: 0 };
     for (const kind of COPIED) for (const object of this.real[`${kind}s`].all()) this.#put(kind, object);
+    // The rules for scaling up let a service return to the several replicas of an earlier revision.
+    for (const { id } of this.real.services.all().filter(({ spec }) => belongsTo(spec, this.stack)))
+      for (const revision of this.real.revisions.byService(id))
+        if (!isSingleReplica(revision.spec)) this.#put("revision", revision);
     const item = this.real.trashItems.get(options.deployment.trashItemId ?? "");
     if (item === undefined) return;
     this.#put("trashItem", item);

@@ -94,3 +94,20 @@ for (const command of ["tryUp", "stackDeploy"] as const)
     assert.equal((await project[command]()).code, 0);
     assert.deepEqual(project.mounts("db"), mounts);
   });
+
+for (const command of ["tryUp", "stackDeploy"] as const)
+  test(`several replicas return from 0 as they were, and from 1 with its data: ${command}`, async (t) => {
+    const project = new BoundProject(t, {});
+    project.imageVolumes = { paths: ["/data"] };
+    const scale = async (replicas: number, ...flags: readonly string[]): Promise<readonly string[]> => {
+      project.edit({ web: { deploy: { replicas } } });
+      const { code, err } = await project[command](...flags);
+      assert.equal(code, 0, err);
+      reportAnonymousVolumes(project.cluster.fake, "/data");
+      return project.mounts("web");
+    };
+    for (const replicas of [2, 0, 2]) assert.deepEqual(await scale(replicas), []);
+    const kept = await scale(1, "--yes");
+    assert.equal(kept.length, 1);
+    for (const replicas of [0, 2]) assert.deepEqual(await scale(replicas), kept);
+  });

@@ -94,6 +94,41 @@ for (const flags of ["", "--mount dst=/data", "--mode global", "--replicas 2 --a
     assert.deepEqual(places().sort(), first);
   });
 
+for (const flags of ["", "--mount dst=/data"]) {
+  test(`several replicas return from 0, and are still free to move: ${flags}`, async () => {
+    const { cluster, ok, tasks } = await created(`--replicas 2 ${flags}`);
+    const { spec } = cluster.service("db");
+    for (const count of [0, 2, 0, 2]) await ok(`scale -d db=${count}`);
+    assert.deepEqual([cluster.service("db").spec, tasks().length], [spec, 2]);
+  });
+
+  test(`several replicas return from 1, and from their removal, with the data kept meanwhile: ${flags}`, async () => {
+    const { ok, places } = await created(`--replicas 2 ${flags}`);
+    await ok("scale -d db=1");
+    const [single = []] = places();
+    assert.match(single.join(), /db_anon\.data/);
+    for (const count of [0, 2]) await ok(`scale -d db=${count}`);
+    const both = places().sort();
+    assert.deepEqual([both.length, both.some((place) => place.join() === single.join())], [2, true]);
+    await ok("rm db");
+    await ok(`create -d --no-resolve-image --name db --replicas 2 ${flags} db:1`);
+    assert.deepEqual(places().sort(), both);
+  });
+}
+
+test("scaling needs a choice after 0, or if the earlier replicas had another program, mount or setting", async () => {
+  for (const [flags, change] of [
+    ["", "--replicas 0"],
+    ["--replicas 2", "--replicas 1 --no-resolve-image --image other:1"],
+    ["--replicas 2 --mount type=tmpfs,dst=/data", "--replicas 1 --mount-rm /data"],
+    ["--replicas 2 --anonymous-volumes discard", "--replicas 1 --anonymous-volumes default"],
+  ]) {
+    const { ok, run } = await created(flags);
+    await ok(`update -d ${change} db`);
+    assert.match((await run("scale -d db=2")).err, /keeps data in \/data/, change);
+  }
+});
+
 test("it is not created again in a way that would leave the data behind, unless that was given up", async () => {
   const { cluster, fake, ok, places, run } = await created();
   const first = places();
