@@ -4,14 +4,14 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { because } from "../../proto/base/reason.ts";
 import type { OperationKind } from "../../proto/model/operation.ts";
 import type { ReadTx } from "../persistence/store/tx.ts";
-import { CONFLICTS } from "./conflicts.ts";
+import { CONFLICTS, type StartKind } from "./conflicts.ts";
 import { type OperationSource, type Running, type Subject, operationId } from "./source.ts";
 
 /** The sources to ask. The leader supplies those of all features. */
 export type Operations = readonly OperationSource[];
 
 export interface Start {
-  readonly kind: OperationKind;
+  readonly kind: StartKind;
   readonly subject?: Subject;
   /** The leader starts it by itself. */
   readonly isAutomatic?: boolean;

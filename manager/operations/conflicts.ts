@@ -3,6 +3,12 @@
 
 import type { OperationKind } from "../../proto/model/operation.ts";
 
+/**
+ * `service run --at` has a row but no column. It ends with its client, so it is no long operation, and none is rejected
+ * because of it. A reboot waits for it as for any job.
+ */
+export type StartKind = OperationKind | "run-at";
+
 export interface Rule {
   /**
    * - runs: both proceed.
@@ -55,7 +61,7 @@ const ALWAYS_RUNS = {
   ...runs(...RESTORED_STATE, ...MEMBERSHIP, ...RESTARTS, "migration"),
 };
 
-export const CONFLICTS: Readonly<Record<OperationKind, Readonly<Record<OperationKind, Rule>>>> = {
+export const CONFLICTS: Readonly<Record<StartKind, Readonly<Record<OperationKind, Rule>>>> = {
   // A stack's removal does not ask: it ends the deploy in progress.
   deploy: {
     ...rejectedIfShared("deploy"),
@@ -115,6 +121,13 @@ export const CONFLICTS: Readonly<Record<OperationKind, Readonly<Record<Operation
     ...yields("cluster-restore"),
     ...yieldsIfShared("backup", "recovery"),
     ...runs(...SERVICES, ...COPYING, ...SWITCHING, "growth", ...MEMBERSHIP, ...RESTARTS, "migration"),
+  },
+  // A snapshot's copy is inside the volume, and a restore or a failover may be about to delete it. A backup's copy is
+  // independent of the volume, so it does not ask.
+  "run-at": {
+    ...rejectedIfSharedAndActive("restore", "failover"),
+    ...runs(...SERVICES, "move", "conversion", "activation", "growth", ...BACKUPS),
+    ...runs(...RESTORED_STATE, ...MEMBERSHIP, ...RESTARTS, "migration"),
   },
 
   // These begin with a cluster's first state, before any leader could be asked.

@@ -19,6 +19,7 @@ export const SLOW_UNIT_TESTS: FileList = {
   "stacks/rollback-with-data.test.ts": "deploys dozens of releases",
   "stacks/rollback-with-data-failures.test.ts": "repeats a rollback with a failure or cancellation at every step",
   "operations/conflicts.test.ts": "starts each operation during each other one",
+  "operations/run-at.test.ts": "starts a run before and during each operation",
   "operations/no-leader.test.ts": "takes each operation through hours of outage",
   "operations/authors.test.ts": "starts each operation at two format levels",
   "placement/placement.test.ts": "many random clusters",

@@ -111,8 +111,10 @@ export function isReader({ spec }: Task): boolean {
   return spec?.container?.mounts.every(({ readOnly }) => readOnly) === true;
 }
 
+/** Leaves out anonymous volumes, which no other task can mount. */
 export function dataOf({ slot, spec }: Task): readonly Data[] {
-  return (spec?.container?.mounts ?? []).map(({ source, volumeOptions }) => ({
+  const named = (spec?.container?.mounts ?? []).filter(({ source }) => source !== "");
+  return named.map(({ source, volumeOptions }) => ({
     name: source.replace("{{.Task.Slot}}", String(slot)),
     isShared: "device" in volumeOptions,
     options: volumeOptions,

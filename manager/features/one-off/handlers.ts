@@ -20,6 +20,7 @@ import { authorOf } from "../../mechanisms/calls/author.ts";
 import { checkAgainstCluster } from "../../lifecycle/services/prepare.ts";
 import { type ServiceDeps, findService } from "../../lifecycle/services/services.ts";
 import { validateServiceSpec } from "../../mechanisms/validation/service.ts";
+import { checkVolumeStart } from "../../mechanisms/volumes/operations/sources.ts";
 import { checkCopyChosen, runMounts } from "./mounts.ts";
 import { type ScratchPlan, planScratch } from "./scratch/plan.ts";
 import { checkScratchRequest, scratchRun } from "./scratch/spec.ts";
@@ -49,6 +50,8 @@ export async function runService(
     // The copies were chosen for the mounts that the service had then.
     const service = scratch?.service ?? findService(tx, request.ref);
     checkRunnable(tx, service, request);
+    for (const { kind, volume } of scratch?.plan.sources ?? [])
+      if (kind === "snapshot") checkVolumeStart(tx, { kind: "run-at", volume });
     const jobId = newId(deps.random);
     const { notes, spec: derived } =
       scratch === undefined

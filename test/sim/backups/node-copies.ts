@@ -91,7 +91,7 @@ export class NodeCopies {
   /** Whether the job has to wait for containers to exit. */
   isWaiting(job: VolumeJob): boolean {
     const { volume, work } = job;
-    if (work?.$case !== "settle") return this.disk.isWaiting(job);
+    if (work?.$case !== "settle") return this.disk.isWaiting(job) || this.past.isLending(job);
     const { change, undo } = work.value;
     const hasChange = ({ nodeId, spec }: Task): boolean =>
       nodeId === this.#nodeId &&

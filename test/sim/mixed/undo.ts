@@ -7,6 +7,7 @@ import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { UpdateClusterRequest } from "../../../proto/gen/control.ts";
+import { RunServiceRequest } from "../../../proto/gen/one-off.ts";
 import { type DeployOptions, StackSpec } from "../../../proto/gen/stacks.ts";
 import { RestoreTrashRequest } from "../../../proto/gen/trash-control.ts";
 import { RestoreVolumeAtRequest } from "../../../proto/gen/volume-history.ts";
@@ -52,8 +53,8 @@ export function undo(world: World): Feature {
     return control.purgeTrash({ itemIds }, LOCAL);
   };
   const stories: readonly (readonly Command[])[] = [
-    [deploy, rollBack],
-    [remove, removeVolume, restoreVolume, restoreStack],
+    [deploy, runEarlier, rollBack],
+    [runEarlier, remove, removeVolume, restoreVolume, restoreStack],
     [restoreEarlier, purge],
     [copy],
   ];
@@ -86,7 +87,7 @@ export function undo(world: World): Feature {
       }
     },
     repair: shortenPeriod,
-    isRetrying: isBusy,
+    isRetrying: (view) => isBusy(view) || view.services.byState("one-off").length > 0,
     isRare: true,
   };
 }
@@ -131,6 +132,12 @@ async function restoreStack(leader: Leader): Promise<unknown> {
 function restoreEarlier({ control }: Leader): Promise<unknown> {
   const request = RestoreVolumeAtRequest.create({ volume: DATA, at: { time: { $case: "agoMs", value: 1 } } });
   return control.restoreVolumeAt(request, LOCAL);
+}
+
+/** No client keeps the run alive, so it lasts until the next command or the leader ends it. */
+function runEarlier({ control }: Leader): Promise<unknown> {
+  const earlier = { at: { time: { $case: "agoMs", value: 1 } }, withNetworks: true } as const;
+  return control.runService(RunServiceRequest.create({ ref: `${WIKI}_db`, args: ["dump"], earlier }), LOCAL);
 }
 
 function shortenPeriod({ control, store }: Leader): Promise<unknown> {

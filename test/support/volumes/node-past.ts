@@ -52,6 +52,7 @@ export class NodePast {
   run(job: VolumeJob): void {
     const { remover, volume, work } = job;
     const before = this.#disk.copies.get(volume);
+    if (work?.$case === "scratch") throw notFound("the volume was removed or replaced");
     if (work?.$case === "purge") this.trash.delete(work.value.entryId);
     else if (work?.$case === "snapshot") for (const name of work.value.volumes) this.snapshot(name, work.value.id);
     else if (work?.$case === "restore") this.#stage(job, work.value);
@@ -60,6 +61,13 @@ export class NodePast {
     if (work?.$case !== "remove" || before === undefined) return;
     this.#snapshots.delete(volume);
     if (work.value.skipsTrash !== true) this.discard({ copy: before, cause: Cause.REMOVED, remover });
+  }
+
+  /** Whether the job holds a scratch copy of a snapshot, which it does for as long as the volume has that snapshot. */
+  isLending({ volume, work }: VolumeJob): boolean {
+    return (
+      work?.$case === "scratch" && this.#snapshots.get(volume)?.some(({ id }) => id === work.value.snapshotId) === true
+    );
   }
 
   /** With an ID it is a release's snapshot, and otherwise a timed one. */

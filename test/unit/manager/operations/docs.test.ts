@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { CONFLICTS, type Rule } from "../../../../manager/operations/conflicts.ts";
-import { OPERATION_KINDS, type OperationKind } from "../../../../proto/model/operation.ts";
+import { CONFLICTS, type Rule, type StartKind } from "../../../../manager/operations/conflicts.ts";
+import { OPERATION_KINDS } from "../../../../proto/model/operation.ts";
 
 const PAGE = new URL("../../../../docs/internals/operations.md", import.meta.url);
 
-function cell(second: OperationKind, verdict: Rule["verdict"]): string {
+function cell(second: StartKind, verdict: Rule["verdict"]): string {
   const firsts = OPERATION_KINDS.filter((first) => CONFLICTS[second][first].verdict === verdict);
   const groups = Map.groupBy(firsts, (first) => {
     const { ifActive, ifShared } = CONFLICTS[second][first];
@@ -18,7 +18,7 @@ function cell(second: OperationKind, verdict: Rule["verdict"]): string {
 }
 
 test("the documented conflicts are those of the table", () => {
-  const rows = OPERATION_KINDS.map(
+  const rows = [...OPERATION_KINDS, "run-at" as const].map(
     (kind) => `| ${kind} | ${cell(kind, "rejected")} | ${cell(kind, "waits")} | ${cell(kind, "yields")} |`,
   );
   const table = [

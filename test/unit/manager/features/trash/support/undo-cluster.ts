@@ -168,7 +168,7 @@ export class UndoCluster extends BackupCluster {
       else if (copy !== undefined) this.past(nodeId).discard({ copy, remover, cause: Cause.REPLACED });
       return;
     }
-    this.past(nodeId).run(job);
+    if (!this.past(nodeId).isLending(job)) this.past(nodeId).run(job);
     if (work?.$case !== "restore" || work.value.source !== undefined) return;
     const { snapshotId, stagedId } = work.value;
     const { staged } = this.disks.on(nodeId);
