@@ -83,13 +83,10 @@ async function canLogIn(password: string, stack = "shop"): Promise<boolean> {
 const orders = (stack?: string): Promise<string> => sql("SELECT count(*) FROM orders", stack);
 const databaseTask = (): Promise<string> => lab.run("service", "ps", "-q", "shop_db");
 
-const standIn = postgresStandIn();
-await importImage(IMAGES.old, standIn);
-// The application's base image has psql too, but no volume.
-await importImage("tsswarm/base:1", { ...standIn, changes: standIn.changes.filter((text) => text.startsWith("ENV ")) });
+await importImage(IMAGES.old, postgresStandIn());
 writeFiles(repository, {
   "compose.yml": splitCode(readPage("production")).blocks.find((block) => block.startsWith("services:")) ?? "",
-  Dockerfile: 'FROM tsswarm/base:1\nCOPY server.pl /\nENTRYPOINT ["perl", "/server.pl"]\n',
+  Dockerfile: `FROM ${IMAGES.old}\nCOPY server.pl /\nENTRYPOINT ["perl", "/server.pl"]\n`,
   ".dockerignore": "*\n!server.pl\n",
   // This is the response that `Traffic` expects.
   "server.pl": readFileSync(`${ROOT}docs/examples/web-postgres/server.pl`, "utf8").replace("visits: ", "version: "),
@@ -170,6 +167,8 @@ test("a major upgrade keeps the rows and roles, and can go back", { skip: !exist
   await underRequests();
   await sql("INSERT INTO orders (customer) VALUES (1)");
   assert.equal(await state(), "18|1001");
+  // The application's image has a VOLUME, which its stop must not have tied to a node.
+  assert.doesNotMatch(await lab.run("volume", "ls", "--cluster"), /shop_.*anon/);
   assert.equal(await canLogIn(await readSecret("shop_db")), false);
   await lab.run("exec", "shop_db", "pg_amcheck", "--install-missing", "--heapallindexed");
 
