@@ -68,6 +68,19 @@ test("an exec waits for the daemon's pause instead of failing", async (t) => {
   assert.deepEqual(readdirSync(volumes.dirOf("paused")), ["ran"]);
 });
 
+test("a user's pause outlasts the daemon's, whichever began first", async (t) => {
+  const container = await runOn(t, ["first", "second"], "exec sleep 600");
+  const resume = await container.pauseBriefly();
+  const paused = container.pause();
+  await setTimeout(100);
+  await resume();
+  await paused;
+  const homes = new Map(["first", "second"].map((name) => [name, poolOf(name)]));
+  await takeSnapshots(deps, { homes, id: "000000000000", kind: "timed" }, NEVER);
+  assert.equal((await listHistory(poolOf("first"))).length, 1);
+  assert.equal(container.running()?.isPaused(), true);
+});
+
 test("a container that replaces most of its data at full speed gets the space that snapshots held", async (t) => {
   const write = "busybox dd if=/dev/zero of=/big/file bs=1M count=1400 conv=fsync";
   const script = `set -e; ${write}; echo >/big/ready; until [ -e /big/go ]; do sleep 0.1; done; busybox rm /big/file; ${write}; echo >/big/done; exec sleep 600`;

@@ -177,3 +177,19 @@ test("the watchdog thaws a v2 cgroup at its deadline", async (t) => {
   t.after(() => watchdog.end({ isThawed: true }));
   await spinUntil(() => !cgroup.isFrozen());
 });
+
+test("neither the end of a pause nor the watchdog thaws a cgroup in a frozen fence", async (t) => {
+  const v2 = defined(detectCgroups().v2, "the cgroup v2 hierarchy");
+  const path = `${bed.cgroupParent}/volume-fenced/writer`;
+  shell(`mkdir -p .${path}; echo 1 > .${path}/../cgroup.freeze`, v2);
+  const cgroup = defined(openCgroups({ layout: { version: "v2", v1: new Map(), v2 } }).find(path), "the cgroup");
+  const events = (): string => readFileSync(join(v2, path, "cgroup.events"), "utf8");
+  await cgroup.freeze(NEVER);
+  cgroup.thaw();
+  assert.match(events(), /frozen 1/);
+  await cgroup.freeze(NEVER);
+  const watchdog = await startThawWatchdog([cgroup.thawControl()], 50);
+  t.after(() => watchdog.end({ isThawed: true }));
+  await spinUntil(() => !cgroup.isFrozen());
+  assert.match(events(), /frozen 1/);
+});

@@ -13,16 +13,19 @@ import type { EngineDeps } from "../deps.ts";
 
 /** Exists in the container's directory for the whole duration of the daemon's own pause. */
 const MARKER_FILE = "paused-by-daemon";
+/** How long a user's pause waits for the daemon's own to end. */
+const OWN_PAUSE_WAIT_MS = 2_000;
+const POLL_MS = 20;
 
 export class Freezer {
   readonly #container: Container;
-  readonly #deps: Pick<EngineDeps, "logger" | "signal">;
+  readonly #deps: Pick<EngineDeps, "clock" | "logger" | "signal">;
   readonly #marker: string;
   readonly #turn = new Semaphore(1);
   #pausedBy: "user" | "daemon" | undefined;
   #isKilled = false;
 
-  constructor(container: Container, deps: Pick<EngineDeps, "logger" | "signal">, dir: string) {
+  constructor(container: Container, deps: Pick<EngineDeps, "clock" | "logger" | "signal">, dir: string) {
     this.#container = container;
     this.#deps = deps;
     this.#marker = join(dir, MARKER_FILE);
@@ -44,9 +47,13 @@ export class Freezer {
     if (this.#pausedBy === "daemon") this.#thawNow();
   }
 
-  pause(by: "user" | "daemon"): Promise<void> {
+  async pause(by: "user" | "daemon"): Promise<void> {
     const container = this.#container;
-    const { signal } = this.#deps;
+    const { clock, signal } = this.#deps;
+    // During a snapshot, a user would be told that the container is already paused, and it would then run again.
+    const untilMs = clock.monotonicMs() + OWN_PAUSE_WAIT_MS;
+    if (by === "user")
+      while (this.#pausedBy === "daemon" && clock.monotonicMs() < untilMs) await clock.sleep(POLL_MS, signal);
     return this.#turn.run(async () => {
       if (this.isPaused) throw preconditionError(`container ${container.id} is already paused`);
       this.#mark(by);
