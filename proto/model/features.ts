@@ -95,6 +95,27 @@ export const DATA_ROLLBACK: Feature = {
   otherwise: "refuse",
 };
 
+/** An older node would take such a restore for one from a backup. */
+export const RESTORE_SOURCES: Feature = {
+  level: 5,
+  what: "restoring from a snapshot or the trash",
+  fields: ["VolumeRestore.source?", "VolumeJob.work.restore.source?", "VolumeJob.work.restore.keepsHistory?"],
+  otherwise: "refuse",
+};
+
+/** An older node would ignore what its jobs say about another stack's data. */
+export const DATA_FROM: Feature = {
+  level: 5,
+  what: "--data-from",
+  fields: [
+    "Deployment.fill?",
+    "VolumeRestore.deploymentId?",
+    "VolumeJob.work.restore.isFromOtherStack?",
+    "VolumeJob.work.scrub",
+  ],
+  otherwise: "refuse",
+};
+
 /** A feature that code refers to (`tx.allows`, `tx.require`) is exported above and must be listed here too. */
 export const FEATURES: readonly Feature[] = [
   MIGRATED_LEVEL,
@@ -142,12 +163,7 @@ export const FEATURES: readonly Feature[] = [
     ],
     otherwise: "store",
   },
-  {
-    level: 5,
-    what: "restoring from a snapshot or the trash",
-    fields: ["VolumeRestore.source?", "VolumeJob.work.restore.source?", "VolumeJob.work.restore.keepsHistory?"],
-    otherwise: "refuse",
-  },
+  RESTORE_SOURCES,
   {
     level: 5,
     what: "keeping services on one node, which --ignore same_node turns off,",
@@ -326,17 +342,7 @@ export const FEATURES: readonly Feature[] = [
   { level: 5, what: "--renew-anon-volumes", fields: ["TaskSpec.volumeRenewal?"], otherwise: "refuse", onNodes: true },
   { level: 5, what: "a task that renews its volumes", fields: ["Task.renewsVolumes?"], otherwise: "refuse" },
   { level: 5, what: "x-tsswarm.scrub", fields: ["ServiceSpec.scrub?"], otherwise: "refuse" },
-  {
-    level: 5,
-    what: "--data-from",
-    fields: [
-      "Deployment.fill?",
-      "VolumeRestore.deploymentId?",
-      "VolumeJob.work.restore.isFromOtherStack?",
-      "VolumeJob.work.scrub",
-    ],
-    otherwise: "refuse",
-  },
+  DATA_FROM,
   { level: 5, what: "--anonymous-volumes", fields: ["ServiceSpec.anonymousVolumes?"], otherwise: "refuse" },
   // An older manager drops them, and the node reports them again in its next session.
   {

@@ -7,6 +7,7 @@ import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/
 import { withMeta } from "../../../proto/model/service/stack.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
 import { HOST_PATH_HOMES } from "../../../proto/model/features.ts";
+import { lineageOf } from "../../../proto/model/volume/epoch.ts";
 import { isHostPath } from "../../../proto/model/volume/host-path.ts";
 import { dataSourceOf } from "../../../proto/model/volume/storage.ts";
 import { liveServiceNamed } from "../../persistence/store/lookups.ts";
@@ -93,4 +94,10 @@ export function putCopies(tx: WriteTx, copies: readonly NormalizedVolumeCopy[]):
     if (tx.volumes.get(copy.id) === undefined) tx.volumes.create(copy);
     else tx.volumes.update(copy);
   }
+}
+
+/** Whether the copy is `home` or holds an earlier state of its data, unlike a volume that merely has the same name. */
+export function isSameData(copy: NormalizedVolumeCopy, { as: home }: { readonly as: NormalizedVolumeCopy }): boolean {
+  const lineage = lineageOf(copy) || copy.retirement?.lineage;
+  return copy.id === home.id || (lineage !== "" && lineage === lineageOf(home) && copy.stack === home.stack);
 }

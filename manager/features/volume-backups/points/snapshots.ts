@@ -9,6 +9,7 @@ import { lineageOf } from "../../../../proto/model/volume/epoch.ts";
 import { SNAPSHOTS_LISTED_MAX, SNAPSHOT_ID } from "../../../../proto/model/volume/time.ts";
 import { type NodeQueryDeps, queryNode } from "../../../mechanisms/calls/query-nodes.ts";
 import { currentCopies } from "../../../mechanisms/volumes/backups/source.ts";
+import { isSameData } from "../../../mechanisms/volumes/copies.ts";
 import { nodesOf } from "../../../mechanisms/volumes/obstacle.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 
@@ -53,21 +54,21 @@ export function selectedCopy(view: ReadTx, selection: Selection): NormalizedVolu
 /** Asks for the history of `home`, which comes first, and of the other copies of its data. */
 export function historiesOf(
   deps: NodeQueryDeps,
-  { home, view }: { readonly view: ReadTx; readonly home: NormalizedVolumeCopy },
+  {
+    home,
+    timeoutMs = RESPONSE_TIMEOUT_MS,
+    view,
+  }: { readonly view: ReadTx; readonly home: NormalizedVolumeCopy; readonly timeoutMs?: number },
   signal: AbortSignal,
 ): Promise<readonly CopyHistory[]> {
-  const lineage = lineageOf(home);
-  const others = view.volumes
-    .byName(home.name)
-    .filter((copy) => copy.id !== home.id && lineage !== "" && copy.stack === home.stack)
-    .filter((copy) => (lineageOf(copy) || copy.retirement?.lineage) === lineage);
+  const others = view.volumes.byName(home.name).filter((copy) => copy.id !== home.id && isSameData(copy, { as: home }));
   const sized = [home, ...others].filter(({ disk }) => (disk?.capacityBytes ?? 0) > 0);
-  return Promise.all(sized.map((copy) => historyOf(deps, { view, copy }, signal)));
+  return Promise.all(sized.map((copy) => historyOf(deps, { view, copy, timeoutMs }, signal)));
 }
 
 async function historyOf(
   deps: NodeQueryDeps,
-  { copy, view }: { readonly view: ReadTx; readonly copy: NormalizedVolumeCopy },
+  { copy, timeoutMs, view }: { readonly view: ReadTx; readonly copy: NormalizedVolumeCopy; readonly timeoutMs: number },
   signal: AbortSignal,
 ): Promise<CopyHistory> {
   const node = view.nodes.get(copy.nodeId);
@@ -82,7 +83,7 @@ async function historyOf(
   };
   const kind = { $case: "volumes", value: { sizes: false, labels: [], history: copy.name } } as const;
   const askedAtMs = deps.clock.now();
-  const error = await queryNode(deps, { node, kind, ms: RESPONSE_TIMEOUT_MS, take }, signal);
+  const error = await queryNode(deps, { node, kind, ms: timeoutMs, take }, signal);
   if (error !== undefined) return { copy, snapshots: [], problem: `node ${hostname} did not answer (${error})` };
   // The volume may have been replaced since the node last reported it.
   const lineages = [lineageOf(copy), copy.disk?.lineage];

@@ -6,13 +6,12 @@ import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import { ListedBackup } from "../../../../proto/gen/backup-control.ts";
 import type { DataRollbackPlan, Rewind } from "../../../../proto/gen/release-data.ts";
 import type { DeployOptions } from "../../../../proto/gen/stacks.ts";
-import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { RewindPhase } from "../../../../proto/model/service/release-data.ts";
 import type { NormalizedStackVersion } from "../../../../proto/model/service/stack-versions.ts";
-import { lineageOf } from "../../../../proto/model/volume/epoch.ts";
 import { SNAPSHOT_ID } from "../../../../proto/model/volume/time.ts";
 import type { NewId } from "../../../mechanisms/passes/pass.ts";
 import { beginVolumeRestore } from "../../../mechanisms/volumes/backups/begin-restore.ts";
+import { isSameData } from "../../../mechanisms/volumes/copies.ts";
 import { checkVolumeStart } from "../../../mechanisms/volumes/operations/sources.ts";
 import { latestRewind } from "../../../mechanisms/volumes/release-holds.ts";
 import { revisionsIn } from "../../../persistence/store/revisions.ts";
@@ -86,11 +85,6 @@ export function beginRewind(tx: WriteTx, plan: DataRollbackPlan, { byDeployer, i
       authorize: byDeployer ? () => undefined : undefined,
     });
   }
-}
-
-function isSameData(copy: NormalizedVolumeCopy, { as: home }: { readonly as: NormalizedVolumeCopy }): boolean {
-  const lineage = lineageOf(copy) || copy.retirement?.lineage;
-  return copy.id === home.id || (copy.stack === home.stack && lineage === lineageOf(home));
 }
 
 function outdated(stack: string): Error {

@@ -1,13 +1,13 @@
 // Takes the snapshots that let a release take its data back: one job for each node, whose outcome the release records.
 
 import type { UnixMs } from "../../../../proto/base/clock.ts";
-import { sha256Hex } from "../../../../proto/base/sha256.ts";
 import { RELEASE_SNAPSHOTS } from "../../../../proto/model/features.ts";
 import { levelOfVersion } from "../../../../proto/model/levels.ts";
 import { isDown } from "../../../../proto/model/node.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import type { NormalizedStackVersion } from "../../../../proto/model/service/stack-versions.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
+import { snapshotIdOf } from "../../../../proto/model/volume/snapshot-id.ts";
 import { type NewId, type Pass, earlier, visit } from "../../../mechanisms/passes/pass.ts";
 import { whyBlocked } from "../../../mechanisms/volumes/epochs/blocked.ts";
 import { createJob, hasSucceeded, isFinished } from "../../../mechanisms/volumes/jobs.ts";
@@ -31,7 +31,7 @@ export function beginSnapshots(
   const { stack } = release;
   const { homes } = stackDataOf(tx, stack, planned);
   if (homes.length === 0 || !tx.allows(RELEASE_SNAPSHOTS)) return;
-  const id = sha256Hex(Buffer.from(release.id)).slice(0, 12);
+  const id = snapshotIdOf(release.id);
   const byNode = Map.groupBy(
     homes.filter((home) => canSnapshot(tx, home)),
     ({ nodeId }) => nodeId,

@@ -2,22 +2,21 @@
 
 import { defined } from "../../../../proto/base/assert.ts";
 import { preconditionError } from "../../../../proto/base/errors.ts";
-import { sha256Hex } from "../../../../proto/base/sha256.ts";
 import { ListedBackup } from "../../../../proto/gen/backup-control.ts";
 import { VolumeRestore_Phase } from "../../../../proto/gen/backups.ts";
 import { type DataFill, type FilledVolume, FillSource_Kind as Kind } from "../../../../proto/gen/data-fills.ts";
+import { DATA_FROM } from "../../../../proto/model/features.ts";
 import { levelOfVersion } from "../../../../proto/model/levels.ts";
 import type { NormalizedNode } from "../../../../proto/model/objects.ts";
 import type { NormalizedVolumeJob, NormalizedVolumeRestore } from "../../../../proto/model/volume/objects.ts";
+import { snapshotIdOf } from "../../../../proto/model/volume/snapshot-id.ts";
 import { beginVolumeRestore } from "../../../mechanisms/volumes/backups/begin-restore.ts";
 import { endVolumeRestore } from "../../../mechanisms/volumes/backups/restores.ts";
 import { createJob, removeJobsOf } from "../../../mechanisms/volumes/jobs.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import type { Turn } from "../rollout/turn.ts";
 import { scrubWorkOn } from "./scrubs.ts";
-import { FILL_LEVEL, restoreSourceOf } from "./sources.ts";
-
-const SNAPSHOT_ID_LENGTH = 12;
+import { restoreSourceOf } from "./sources.ts";
 
 /**
  * Snapshots the volumes that share a node together, so that those of one container show one instant. A single volume
@@ -25,7 +24,7 @@ const SNAPSHOT_ID_LENGTH = 12;
  */
 export function beginSnapshots(turn: Turn, { volumes }: DataFill): readonly FilledVolume[] {
   const { newId, now, tx } = turn;
-  const id = sha256Hex(newId()).slice(0, SNAPSHOT_ID_LENGTH);
+  const id = snapshotIdOf(newId());
   const live = volumes.filter(({ source }) => source?.kind === Kind.SNAPSHOT);
   const byNode = Map.groupBy(live, ({ source }) => source?.nodeId ?? "");
   for (const [nodeId, group] of byNode) {
@@ -100,7 +99,7 @@ export function discard(turn: Turn, volumes: readonly FilledVolume[]): void {
 
 function nodeOf(tx: ReadTx, id: string): NormalizedNode {
   const node = tx.nodes.get(id);
-  if (node !== undefined && levelOfVersion(node.description.engineVersion) >= FILL_LEVEL) return node;
+  if (node !== undefined && levelOfVersion(node.description.engineVersion) >= DATA_FROM.level) return node;
   throw preconditionError(`node ${id} was removed or downgraded: deploy again`);
 }
 

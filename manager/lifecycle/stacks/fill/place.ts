@@ -5,6 +5,7 @@ import { VolumeRestore } from "../../../../proto/gen/backups.ts";
 import { FilledVolume, type FillSource, FillSource_Kind, type PlannedScrub } from "../../../../proto/gen/data-fills.ts";
 import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
 import type { NodeNeeds } from "../../../../proto/gen/volumes.ts";
+import { DATA_FROM } from "../../../../proto/model/features.ts";
 import { withMeta } from "../../../../proto/model/service/stack.ts";
 import type { NormalizedVolumeRestore } from "../../../../proto/model/volume/objects.ts";
 import { sizedOptionsOf } from "../../../../proto/model/volume/sized.ts";
@@ -17,7 +18,7 @@ import type { ReadTx } from "../../../persistence/store/tx.ts";
 import type { Draft } from "../plan/draft.ts";
 import type { Pair } from "./pairs.ts";
 import { scrubbedWith } from "./scrubs.ts";
-import { FILL_LEVEL, restoreSourceOf } from "./sources.ts";
+import { restoreSourceOf } from "./sources.ts";
 
 /** One without uses is a scratch copy. */
 export type Copying = Pair & { readonly source: FillSource };
@@ -49,7 +50,7 @@ export function placeCopies(
       isSized: sizedOptionsOf(mount) !== undefined,
       needsRestic: source.kind === FillSource_Kind.BACKUP,
       from: restoreSourceOf(source, { stack, volume: from }),
-      level: FILL_LEVEL,
+      level: DATA_FROM.level,
       // Readers and jobs give a volume no home, but must reach it too.
       limits: [...uses.map(({ service }) => needsOf(view, service)), ...(limits ? [limits] : [])],
     });

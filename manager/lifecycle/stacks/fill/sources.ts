@@ -6,6 +6,7 @@ import { preconditionError } from "../../../../proto/base/errors.ts";
 import type { ListedBackup } from "../../../../proto/gen/backup-control.ts";
 import { FillSource, FillSource_Kind as Kind } from "../../../../proto/gen/data-fills.ts";
 import type { RestoreSource } from "../../../../proto/gen/volume-jobs.ts";
+import { DATA_FROM } from "../../../../proto/model/features.ts";
 import { levelOfVersion } from "../../../../proto/model/levels.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { volumeReplicasOf } from "../../../../proto/model/volume/replica-health.ts";
@@ -15,9 +16,6 @@ import { hostOf } from "../../../mechanisms/volumes/copies.ts";
 import { whyBlocked } from "../../../mechanisms/volumes/epochs/blocked.ts";
 import { predatesOrigin } from "../../../mechanisms/volumes/origin.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
-
-/** A node with a lower level would ignore what its jobs say about another stack's data. */
-export const FILL_LEVEL = 5;
 
 /** Resolves with undefined if the stack has no backup of the volume. */
 export type NewestBackup = (
@@ -73,7 +71,7 @@ function liveSource(view: ReadTx, home: NormalizedVolumeCopy, now: UnixMs): Fill
   const canSend = ({ missing, nodeId }: NormalizedVolumeCopy): boolean =>
     !missing &&
     !isLost(view, nodeId) &&
-    levelOfVersion(view.nodes.get(nodeId)?.description.engineVersion ?? "") >= FILL_LEVEL;
+    levelOfVersion(view.nodes.get(nodeId)?.description.engineVersion ?? "") >= DATA_FROM.level;
   if (canSend(home) && whyBlocked(view, home) === undefined)
     return FillSource.create({ kind: Kind.SNAPSHOT, atMs: now, nodeId: home.nodeId });
   const [newest] = volumeReplicasOf(home, view.volumes.byName(home.name))

@@ -7,6 +7,7 @@ import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import type { RestoreSource } from "../../../../proto/gen/volume-jobs.ts";
 import type { NodeNeeds } from "../../../../proto/gen/volumes.ts";
+import { RESTORE_SOURCES } from "../../../../proto/model/features.ts";
 import { firstReleaseOfLevel, levelOfVersion } from "../../../../proto/model/levels.ts";
 import { nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
@@ -29,8 +30,6 @@ import { currentCopies } from "./source.ts";
 import { ownersOf } from "./users.ts";
 
 const REASONS_MAX = 3;
-/** An older node would take a restore from another source for one from a backup. */
-const SOURCES_LEVEL = 5;
 
 export interface RestoreTarget {
   readonly kind: "node";
@@ -179,8 +178,8 @@ function whyCannotRead(tx: ReadTx, node: NormalizedNode, { from, name }: Restore
   const { data, nodeId } = from;
   const isCopied = data?.$case === "snapshot" && (nodeId !== node.id || data.value.volume !== name);
   return [node, tx.nodes.get(nodeId) ?? node].flatMap((each) =>
-    levelOfVersion(each.description.engineVersion) < SOURCES_LEVEL
-      ? `node ${nodeName(each)} needs tsswarm ${firstReleaseOfLevel(SOURCES_LEVEL)} for this restore: upgrade it`
+    levelOfVersion(each.description.engineVersion) < RESTORE_SOURCES.level
+      ? `node ${nodeName(each)} needs tsswarm ${firstReleaseOfLevel(RESTORE_SOURCES.level)} for this restore: upgrade it`
       : (whyUnsupported(each, isCopied ? "rsync" : undefined) ?? []),
   )[0];
 }
