@@ -39,15 +39,15 @@ export function addReleases(command: Command, context: Context): void {
 }
 
 export async function showReleases(context: Context, name: string, flags: ListFlags): Promise<void> {
-  const releases = await listReleases(context, { name });
+  const releases = await listReleases(context, { name, withSnapshots: flags.quiet !== true });
   if (releases.length === 0) throw notFound(`stack ${name} is not deployed: see "tsswarm stack ls"`);
-  const hasSnapshots = releases.some(({ snapshottedVolumes }) => snapshottedVolumes.length > 0);
+  const hasSnapshots = releases.some((each) => snapshotsText(each) !== "");
   const columns = COLUMNS.filter(([, field]) => hasSnapshots || field !== "Snapshots");
   printList(context, { rows: releases.map((each) => rowOf(each, context.now())), columns, id: "Release" }, flags);
 }
 
 function rowOf(release: Release, nowMs: number): Readonly<Record<string, string>> {
-  const { author, createdAtMs, images, note, number, snapshottedVolumes } = release;
+  const { author, createdAtMs, images, note, number } = release;
   return {
     Release: String(number),
     Status: releaseStatus(release),
@@ -55,11 +55,18 @@ function rowOf(release: Release, nowMs: number): Readonly<Record<string, string>
     CreatedSince: ago(createdAtMs, nowMs),
     Author: author,
     Commit: commitText(release),
-    Snapshots: snapshottedVolumes.length === 0 ? "" : count(snapshottedVolumes.length, "volume"),
+    Snapshots: snapshotsText(release),
     Change: note?.action ?? "deploy",
     Message: note?.message ?? "",
     Images: Object.entries(images)
       .map(([service, image]) => `${service}=${image}`)
       .join(),
   };
+}
+
+function snapshotsText({ snapshottedVolumes: reached, unreachableVolumes: unreachable }: Release): string {
+  return [
+    ...(reached.length === 0 ? [] : [count(reached.length, "volume")]),
+    ...(unreachable.length === 0 ? [] : [`${unreachable.length} unreachable`]),
+  ].join(", ");
 }

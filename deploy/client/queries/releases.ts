@@ -18,10 +18,10 @@ const OUTCOMES: Readonly<Partial<Record<Outcome, OutcomeText>>> = {
 /** Newest first. Without a name, each stack's running release, and its newest if that is another. */
 export async function listReleases(
   client: Pick<OperationClient, "control" | "signal">,
-  { name = "" }: { readonly name?: string | undefined } = {},
+  { name = "", withSnapshots = false }: { readonly name?: string | undefined; readonly withSnapshots?: boolean } = {},
 ): Promise<readonly Release[]> {
   const control = await client.control();
-  return (await collectPages(control.listReleases({ stack: name }, { signal: client.signal }))).releases;
+  return (await collectPages(control.listReleases({ stack: name, withSnapshots }, { signal: client.signal }))).releases;
 }
 
 export function outcomeText(outcome: Outcome): OutcomeText {

@@ -133,6 +133,7 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
             "revertedBy",
             "isRollbackTarget",
             "snapshottedVolumes",
+            "unreachableVolumes",
             "images",
           ],
           { note: maskOf<ReleaseNote>()(["action", "message", "commit", "isDirty"], {}) },

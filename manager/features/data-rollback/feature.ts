@@ -1,8 +1,12 @@
-// Registers the call that plans a rollback with data. The rollback itself is a deployment (lifecycle/stacks/).
+// Registers the calls that ask the nodes about the snapshots of releases. A rollback is a deployment (lifecycle/stacks/).
 
 import type { FeatureHandlers } from "../../mechanisms/registration/feature.ts";
+import { listReleasesWithData } from "./list.ts";
 import { type DataRollbackDeps, planDataRollback } from "./plan.ts";
 
 export function handlers(deps: DataRollbackDeps): FeatureHandlers {
-  return { planDataRollback: (request, context) => planDataRollback(deps, request, context) };
+  return {
+    listReleases: (request, { signal }) => listReleasesWithData(deps, request, signal),
+    planDataRollback: (request, context) => planDataRollback(deps, request, context),
+  };
 }

@@ -14,7 +14,6 @@ import { type StackDeps, deployStack, removeStack, cancelDeployment } from "./re
 import { watchDeployment } from "./requests/watch.ts";
 import { asHandler, paged } from "../../mechanisms/calls/handlers.ts";
 import { exportRelease } from "./releases/export.ts";
-import { listReleases } from "./releases/history.ts";
 import { stackImages } from "./releases/stack-images.ts";
 import { ReleasePass } from "./releases/pass.ts";
 import { getStackVersions } from "./releases/stored-files.ts";
@@ -35,7 +34,8 @@ export function passes(deps: PassBasics & RollbackDeps & NodeReports): StagedPas
   const { newId } = deps;
   return {
     // A deploy stores its registry credentials once, and the services need them before their tasks are created.
-    deploys: [new DeployPass(newId, deps), new CredentialsPass(newId), new ReleasePass(newId), new SnapshotPass()],
+    deploys: [new DeployPass(newId, deps), new CredentialsPass(newId)],
+    releases: [new ReleasePass(newId), new SnapshotPass()],
     expiry: [new ExpiryPass(newId), new DeletionPass(newId)],
     cleanup: [new TrashedStackPass()],
   };
@@ -53,7 +53,6 @@ export function handlers(deps: StackDeps): FeatureHandlers {
     cancelDeployment: (request, context) => cancelDeployment(deps, request, context),
     watchDeployment: (request, { signal }) => watchDeployment(store, request, signal),
     getStackVersions: asHandler((request) => getStackVersions(store.view(), request)),
-    listReleases: paged(deps.clock, (request) => listReleases(store.view(), request, deps.clock.now())),
     exportRelease: paged(deps.clock, (request) => exportRelease(deps, store.view(), request)),
     getStackImages: asHandler((request) => stackImages(store.view(), request)),
     getStackVariables: asHandler((request) => getStackVariables(store.view(), request)),

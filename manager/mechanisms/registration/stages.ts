@@ -9,8 +9,10 @@ export const STAGES = [
   "deploys",
   // Applying a restored backup decides which tasks still count, which every later stage relies on.
   "state restore",
-  // The next stage creates tasks from their service's mounts, secrets and count, so these must be final before it.
+  // Tasks are created from their service's mounts, secrets and count, so these must be final first.
   "service specs",
+  // A changed spec becomes a release, whose snapshots must begin before any task of it is created.
+  "releases",
   "new tasks",
   // A restore replaces a volume's home, so it comes before the passes that react to a new home.
   "volume restores",

@@ -26,7 +26,7 @@ export async function exported(
 export class ReleaseCluster extends StackCluster {
   releases(): readonly Release[] {
     while (this.fake.run());
-    return [...listReleases(this.fake.view, { stack: "shop" }, this.fake.nowMs)].flatMap(({ releases }) => releases);
+    return listReleases(this.fake.view, "shop");
   }
 
   /** Newest first, as "NUMBER STATUS". */

@@ -2,7 +2,7 @@
 
 import { sha256Hex } from "../../../../proto/base/sha256.ts";
 import { compareText } from "../../../../proto/base/text.ts";
-import { type ListReleasesRequest, type ListReleasesResponse, Release } from "../../../../proto/gen/releases.ts";
+import type { Release } from "../../../../proto/gen/releases.ts";
 import type { ReleaseService } from "../../../../proto/gen/stack-versions.ts";
 import type { Deployment } from "../../../../proto/gen/stacks.ts";
 import { imageWithDigest } from "../../../../proto/model/image/service-image.ts";
@@ -10,13 +10,10 @@ import type { NormalizedRevision } from "../../../../proto/model/objects.ts";
 import { reverterOf, rollbackTargetOf, runningOf } from "../../../../proto/model/service/releases.ts";
 import { type NormalizedStackVersion, Outcome } from "../../../../proto/model/service/stack-versions.ts";
 import { DeploymentState, hasEnded } from "../../../../proto/model/service/stack.ts";
-import { paginate } from "../../../../proto/rpc/pages.ts";
 import { deployedServices } from "../../../persistence/store/lookups.ts";
 import { revisionsIn, revisionsOf } from "../../../persistence/store/revisions.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { belongsTo } from "../../services/ownership/stack-members.ts";
-import type { UnixMs } from "../../../../proto/base/clock.ts";
-import { snapshottedVolumes } from "../../../../proto/model/service/release-data.ts";
 
 /** The accepted releases, newest first, with the outcomes of deployments that the leader has yet to record. */
 export function releasesOf(view: ReadTx, stack: string): readonly NormalizedStackVersion[] {
@@ -78,13 +75,10 @@ export function writtenRevisions(view: ReadTx, release: NormalizedStackVersion):
   return [...revisionsIn(view, release).values()].filter(({ id }) => id.startsWith(`${release.deploymentId}-`));
 }
 
-export function* listReleases(
-  view: ReadTx,
-  { stack }: ListReleasesRequest,
-  now: UnixMs,
-): Generator<ListReleasesResponse> {
+/** As in ListReleasesRequest. It leaves out the snapshots, because only the nodes know which still exist. */
+export function listReleases(view: ReadTx, stack: string): readonly Release[] {
   const stacks = stack === "" ? new Set(view.stackVersions.all().map((each) => each.stack)) : [stack];
-  const listed = [...stacks].flatMap((name) => {
+  return [...stacks].flatMap((name) => {
     const releases = releasesOf(view, name);
     const [running, target] = [runningOf(releases), rollbackTargetOf(releases)];
     return releases
@@ -99,7 +93,8 @@ export function* listReleases(
         isRunning: each === running,
         revertedBy: reverterOf(releases, each)?.number ?? 0,
         isRollbackTarget: each === target,
-        snapshottedVolumes: snapshottedVolumes(each, now),
+        snapshottedVolumes: [],
+        unreachableVolumes: [],
         images: Object.fromEntries(
           revisionsIn(view, each)
             .values()
@@ -107,7 +102,6 @@ export function* listReleases(
         ),
       }));
   });
-  for (const releases of paginate(listed, Release)) yield { releases };
 }
 
 function outcomeOf(deployment: Deployment): Outcome {

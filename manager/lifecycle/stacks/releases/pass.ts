@@ -13,6 +13,8 @@ const SCANNED_PER_VISIT = 100;
 
 export class ReleasePass implements Pass {
   readonly name = "releases";
+  /** A release that did not fit after the changes to its services would be too late for its snapshots. */
+  readonly carriesOn = true;
   readonly #newId: NewId;
   readonly #stacks = new Set<string>();
   /** The IDs of revisions that no release may need anymore. */

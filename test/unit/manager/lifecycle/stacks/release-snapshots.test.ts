@@ -3,13 +3,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PlanServiceRequest, UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
+import { FileKind } from "../../../../../proto/gen/files.ts";
+import { FileReference, UpdateConfig_Order } from "../../../../../proto/gen/specs.ts";
+import { StackFile } from "../../../../../proto/gen/stacks.ts";
 import { retainedOf } from "../../../../../proto/model/service/releases.ts";
 import { Outcome } from "../../../../../proto/model/service/stack-versions.ts";
 import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { DATA, RewindCluster, shop, sized, withImage } from "../../../../support/clusters/rewind-cluster.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
-import { local } from "../../../../support/clusters/volume-cluster.ts";
+import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 
 async function deployed(options = {}): Promise<RewindCluster> {
   const cluster = new RewindCluster();
@@ -81,6 +84,60 @@ test("the tasks of a service update wait for its snapshots", async () => {
   cluster.fault = () => undefined;
   cluster.until(() => cluster.state === "schema:1 web:2 web:2");
   assert.deepEqual(taken(cluster), ["shop_data true"]);
+});
+
+/** Deploys a service that uses the secret and the config "shop_key", and whose new task does not wait for the old one. */
+async function withFiles(): Promise<RewindCluster> {
+  const cluster = new RewindCluster();
+  const files = [StackFile.create({ name: "shop_key", data: Buffer.from("1") })];
+  const spec = specOf("shop_app", []);
+  const references = [FileReference.create({ name: "shop_key" })];
+  const container = { ...spec.task.container, secrets: references, configs: references };
+  const update = { ...spec.update, order: UpdateConfig_Order.START_FIRST };
+  const more = [{ ...spec, update, task: { ...spec.task, container } }];
+  await cluster.send({ ...shop(1, { more }), secrets: files, configs: files });
+  assert.equal(cluster.finish().state, DeploymentState.COMPLETE);
+  return cluster;
+}
+
+/** Fails if a task is started while the node has yet to take the snapshots of the newest release. */
+function assertSnapshotsFirst(cluster: RewindCluster): void {
+  const before = new Set(cluster.view.tasks.all().map(({ id }) => id));
+  const started = (): boolean =>
+    cluster.view.tasks.all().some(({ desiredState, id }) => !before.has(id) && desiredState === TaskState.RUNNING);
+  cluster.fault = () => "wait";
+  cluster.settle();
+  assert.equal(started(), false);
+  cluster.fault = () => undefined;
+  cluster.until(started);
+  assert.deepEqual(taken(cluster), ["shop_data true"]);
+}
+
+for (const [noun, kind] of Object.entries({ secret: FileKind.SECRET, config: FileKind.CONFIG }))
+  test(`the tasks of a ${noun} set wait for its snapshots`, async () => {
+    const cluster = await withFiles();
+    await cluster.controlOf().setFile({ kind, ref: "shop_key", data: Buffer.from("2") }, LOCAL);
+    assertSnapshotsFirst(cluster);
+  });
+
+test("the tasks of a rollback wait for its snapshots", async () => {
+  const cluster = await deployed();
+  await cluster.deploy(2);
+  cluster.fault = () => "wait";
+  assert.equal((await cluster.tsswarm("rollback shop --detach")).code, 0);
+  assertSnapshotsFirst(cluster);
+  assert.equal(cluster.releases[0].number, 3);
+});
+
+test("releases lists only the snapshots that a node still has, and says if it cannot ask", async () => {
+  const cluster = await deployed();
+  for (const version of [2, 3]) await cluster.deploy(version);
+  const listed = async (): Promise<string> =>
+    (await cluster.tsswarm("releases shop --format {{.Release}}:{{.Snapshots}}")).out;
+  cluster.snapshots.shift();
+  assert.equal(await listed(), "3:1 volume\n2:\n1:\n");
+  cluster.lose(cluster.homeId);
+  assert.equal(await listed(), "3:1 unreachable\n2:1 unreachable\n1:\n");
 });
 
 test("the plan of a service update waits for no snapshot", async () => {
