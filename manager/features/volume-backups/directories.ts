@@ -75,7 +75,7 @@ export function replaceVolume(deps: BackupDeps, tx: WriteTx, request: ReplaceVol
     throw preconditionError(
       `the node of volume ${volume} was removed: to start again from the directory, run "tsswarm volume forget ${volume}"`,
     );
-  return beginVolumeRestore(tx, {
+  const begun = beginVolumeRestore(tx, {
     backup: ListedBackup.create({ volume, stack }),
     seed,
     volume,
@@ -86,4 +86,5 @@ export function replaceVolume(deps: BackupDeps, tx: WriteTx, request: ReplaceVol
     limits: backupAccess?.limits,
     authorize: backupAccess?.requireRestore,
   });
+  return { ...begun, others: [] };
 }

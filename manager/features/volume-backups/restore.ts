@@ -25,7 +25,7 @@ export async function restoreVolume(
   }
   const choice = await chooseBackup(deps, request, signal);
   if (choice.kind === "ambiguous" && request.canChoose === true)
-    return { restore: undefined, backup: undefined, warnings: [], choices: { backups: choice.choices } };
+    return { restore: undefined, backup: undefined, warnings: [], others: [], choices: { backups: choice.choices } };
   const { backup, warnings } = requireChosen(choice);
   const begun = await deps.store.update((tx) =>
     beginVolumeRestore(tx, {
@@ -40,7 +40,7 @@ export async function restoreVolume(
       authorize: deps.backupAccess?.requireRestore,
     }),
   );
-  return { ...begun, warnings: [...warnings, ...begun.warnings] };
+  return { ...begun, warnings: [...warnings, ...begun.warnings], others: [] };
 }
 
 /** Returns once the restore can no longer take effect, and throws if it has or still may. */

@@ -116,12 +116,16 @@ export function isSameDatabase({ ours, theirs }: Overlap): boolean {
   return equalValues(optionFilesOf(ours), optionFilesOf(theirs));
 }
 
-/** Returns the server's data directory if it is known to be in the mount. A backup tool in the same image has none. */
+/** A backup tool in the same image is none. */
+export function isDatabaseServer({ task }: NormalizedServiceSpec): boolean {
+  const { args, command, image } = task.container;
+  return REPOSITORY.test(repositoryOfImage(image) ?? "") && SERVER_ARGUMENT.test(command[0] ?? args[0] ?? "");
+}
+
+/** Returns the server's data directory if it is known to be in the mount. */
 function databaseDirectoryOf({ mount, spec }: Write): string | undefined {
   const { args, command, env, image, mounts } = spec.task.container;
-  const line = [...command, ...args];
-  if (!REPOSITORY.test(repositoryOfImage(image) ?? "")) return undefined;
-  if (!SERVER_ARGUMENT.test(line[0] ?? "") || line.some((each) => DIRECTORY_FLAG.test(each))) return undefined;
+  if (!isDatabaseServer(spec) || [...command, ...args].some((each) => DIRECTORY_FLAG.test(each))) return undefined;
   const target = cleanPath(mount.target);
   const custom = env.findLast((each) => each.startsWith("PGDATA="))?.slice("PGDATA=".length);
   const nested = mounts.map((each) => cleanPath(each.target)).filter((each) => each.startsWith(`${target}/`));

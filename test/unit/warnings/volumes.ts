@@ -38,7 +38,6 @@ export const VOLUMES: WarningTable = {
       "A service that is created with several replicas keeps Docker's meaning, in which each task has a new volume.",
     "mount-changes": "The user rolls back or has declared the data disposable, and the earlier volume is kept.",
     "deploy-asks-first": "The deploy fails unless the user confirms exactly these changes.",
-    "volume-restored-alone": "The user named one volume, and both what it replaces and the others' snapshots are kept.",
     "chosen-copy": "The user named the copy or backup to use.",
     "failover-risk":
       "The user asked for the failover, the old copy is kept, and one that is known to be unsafe needs `--force`.",

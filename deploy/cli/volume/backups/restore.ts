@@ -2,13 +2,13 @@
 
 import { invalid } from "../../../../proto/base/errors.ts";
 import { ago, printDecimalBytes } from "../../../../proto/base/units.ts";
-import type { RestoreVolumeResponse } from "../../../../proto/gen/backup-control.ts";
 import { VolumeRestore } from "../../../../proto/gen/backups.ts";
 import { describeBackup, shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { printStateTime } from "../../../../proto/model/volume/time.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import type { OnProgress } from "../../../client/operation.ts";
 import {
+  type AcceptedRestore,
   type RestoreProgress,
   type RestoreRequest,
   restoreVolume,
@@ -21,6 +21,7 @@ import { jobPrinter } from "./progress.ts";
 
 export interface RestoreOptions extends Omit<RestoreRequest, "choose" | "volume"> {
   readonly at?: string;
+  readonly alone?: boolean;
   readonly all?: boolean;
   readonly stack?: string;
   readonly cancel?: boolean;
@@ -75,7 +76,7 @@ export function restorePrinter(
   };
 }
 
-function announce(context: Context, { backup, restore: begun }: RestoreVolumeResponse): void {
+function announce(context: Context, { backup, restore: begun }: AcceptedRestore): void {
   const { hostname, snapshotId, volume } = begun ?? VolumeRestore.create();
   const about =
     backup === undefined
@@ -84,7 +85,7 @@ function announce(context: Context, { backup, restore: begun }: RestoreVolumeRes
   print(context, `Restoring volume ${volume} on ${hostname} from backup ${shortBackupId(snapshotId)} (${about}).`);
 }
 
-function announceTime(context: Context, { backup, restore: begun }: RestoreVolumeResponse): void {
+function announceTime(context: Context, { backup, restore: begun }: AcceptedRestore): void {
   const { hostname, snapshotId, source, volume } = begun ?? VolumeRestore.create();
   const atMs = backup?.createdAtMs ?? 0;
   const from = source === undefined ? `backup ${shortBackupId(snapshotId)}` : `snapshot ${snapshotId}`;

@@ -35,9 +35,11 @@ export interface RestoreRequest extends RestoreSettings {
   readonly choose?: ((backups: Backups) => Promise<Backups[number]>) | undefined;
 }
 
+export type AcceptedRestore = Pick<RestoreVolumeResponse, "backup" | "restore" | "warnings">;
+
 export type RestoreProgress =
   | JobProgress
-  | ({ readonly kind: "accepted" } & RestoreVolumeResponse)
+  | ({ readonly kind: "accepted" } & AcceptedRestore)
   | { readonly kind: "restored"; readonly restore: VolumeRestore }
   | { readonly kind: "skipped"; readonly volume: string; readonly message: string }
   | { readonly kind: "failed"; readonly volume: string; readonly message: string };
@@ -66,10 +68,13 @@ export async function restoreVolume(
   if (stop === true) await untilRestarted(client, restored, onProgress);
 }
 
-/** Restores the nearest snapshot or backup before `at`, which is the text of `--at`. */
+/**
+ * Restores the nearest snapshot or backup before `at`, which is the text of `--at`. In place, the volumes that are written
+ * together with it return too, unless `alone` is set.
+ */
 export async function restoreVolumeAt(
   client: OperationClient,
-  settings: Omit<RestoreRequest, "backup" | "choose"> & { readonly at: string },
+  settings: Omit<RestoreRequest, "backup" | "choose"> & { readonly at: string; readonly alone?: boolean },
   onProgress: OnProgress<RestoreProgress>,
 ): Promise<void> {
   const { volume, as: target = volume, from: destination = "", node = "", overwrite = false, stop = false } = settings;
@@ -77,11 +82,14 @@ export async function restoreVolumeAt(
   const at = parseVolumeTime(settings.at, client.now());
   const control = await client.control();
   const request = { volume, at, target, destination, overwrite, stop, nodeRef: await nodeRef(client, node) };
-  const response = await control.restoreVolumeAt(request, { signal: client.signal, timeoutMs: LONG_TIMEOUT_MS });
-  announce(response, onProgress);
+  const call = { signal: client.signal, timeoutMs: LONG_TIMEOUT_MS };
+  const response = await control.restoreVolumeAt({ ...request, alone: settings.alone === true }, call);
+  const begun = [response, ...response.others];
+  for (const each of begun) announce(each, onProgress);
   if (settings.detach === true) return;
-  const restored = await untilRestored(client, response, onProgress);
-  if (restored.stop) await untilRestarted(client, restored, onProgress);
+  const restored: VolumeRestore[] = [];
+  for (const each of begun) restored.push(await untilRestored(client, each, onProgress));
+  for (const each of restored) if (each.stop) await untilRestarted(client, each, onProgress);
 }
 
 /** Restores a stack's volumes, or every volume. One that fails does not stop the others. */
@@ -118,7 +126,7 @@ export async function restoreVolumes(
   if (stop) for (const each of restored) await untilRestarted(client, each, onProgress);
 }
 
-function announce(response: RestoreVolumeResponse, onProgress: OnProgress<RestoreProgress>): void {
+function announce(response: AcceptedRestore, onProgress: OnProgress<RestoreProgress>): void {
   onProgress({ ...response, kind: "accepted" });
   reportLabeled(onProgress, response.warnings);
 }

@@ -55,21 +55,12 @@ export async function chooseRestorePoint(
 ): Promise<RestorePoint> {
   const { destination = "", volume } = query;
   const view = deps.store.view();
-  const selection = { ...query, stack: deps.backupAccess?.requireVolume(view, volume) ?? query.stack };
-  checkVolumeName(volume);
   const nowMs = deps.clock.now();
   const at = resolveVolumeTime(query.at, nowMs);
-  const home = selectedCopy(view, selection);
-  const histories = home === undefined ? [] : await historiesOf(deps, { view, home }, signal);
-  const unreached = histories.flatMap(({ problem }) => problem ?? []);
-  const snapshots = histories
-    .filter(({ copy }) => selection.stack === undefined || copy.stack === selection.stack)
-    .flatMap(({ copy, snapshots: all }) =>
-      all.filter(({ kind }) => RESTORABLE_KINDS.includes(kind)).map((each) => pointOf(copy, each)),
-    );
+  const { home, selection, snapshots, unreached } = await snapshotPointsOf(deps, query, signal);
   if (typeof at === "string") return named(snapshots, { id: at, volume, unreached });
 
-  const spacingMs = nowMs - at < HOUR_MS ? MINUTE_MS : HOUR_MS;
+  const spacingMs = spacingAt(at, nowMs);
   const snapshot = nearestSnapshot(snapshots, { at, home, spacingMs });
   const isNear = (point: RestorePoint): boolean => at - timeOf(point) <= 2 * spacingMs;
   // The home takes a snapshot whenever its data has changed, so however old one is, it lasts until the next.
@@ -91,6 +82,40 @@ export async function chooseRestorePoint(
   throw preconditionError(
     `cannot find the state of volume ${volume} at ${printUtc(at)}: ${missing.join("; ")}. The nearest within reach is ${describePoint(best)}: to use it, run "tsswarm volume restore ${volume} ${flag}"`,
   );
+}
+
+interface SnapshotPoints {
+  /** Confined to the caller's stack. */
+  readonly selection: Selection;
+  readonly home: NormalizedVolumeCopy | undefined;
+  /** The home's come first. */
+  readonly snapshots: readonly SnapshotPoint[];
+  /** Why nodes that may have more could not be asked. */
+  readonly unreached: readonly string[];
+}
+
+/** All snapshots that the volume can be restored from. Confines a caller like `chooseRestorePoint`. */
+export async function snapshotPointsOf(
+  deps: PointDeps,
+  query: Selection,
+  signal: AbortSignal,
+): Promise<SnapshotPoints> {
+  const view = deps.store.view();
+  const selection = { ...query, stack: deps.backupAccess?.requireVolume(view, query.volume) ?? query.stack };
+  checkVolumeName(query.volume);
+  const home = selectedCopy(view, selection);
+  const histories = home === undefined ? [] : await historiesOf(deps, { view, home }, signal);
+  const snapshots = histories
+    .filter(({ copy }) => selection.stack === undefined || copy.stack === selection.stack)
+    .flatMap(({ copy, snapshots: all }) =>
+      all.filter(({ kind }) => RESTORABLE_KINDS.includes(kind)).map((each) => pointOf(copy, each)),
+    );
+  return { selection, home, snapshots, unreached: histories.flatMap(({ problem }) => problem ?? []) };
+}
+
+/** How far apart the snapshots of that age are. */
+export function spacingAt(at: UnixMs, nowMs: UnixMs): number {
+  return nowMs - at < HOUR_MS ? MINUTE_MS : HOUR_MS;
 }
 
 /** "snapshot 0123456789ab of 2026-01-02T13:23:37Z" */

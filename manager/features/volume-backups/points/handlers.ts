@@ -1,19 +1,17 @@
 // Lists the snapshots of a volume on all nodes, and starts its restore to an earlier time.
 
+import { defined } from "../../../../proto/base/assert.ts";
 import { notFound, preconditionError } from "../../../../proto/base/errors.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
 import type { RestoreVolumeResponse } from "../../../../proto/gen/backup-control.ts";
 import type { ListVolumeHistoryResponse, RestoreVolumeAtRequest } from "../../../../proto/gen/volume-history.ts";
 import { newId } from "../../../../proto/model/ids.ts";
-import { isTemplate } from "../../../../proto/model/task/template.ts";
-import { sizedOptionsOf } from "../../../../proto/model/volume/sized.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import { findNode } from "../../../lifecycle/nodes/nodes.ts";
 import { beginVolumeRestore } from "../../../mechanisms/volumes/backups/begin-restore.ts";
-import { ownersOf } from "../../../mechanisms/volumes/backups/users.ts";
-import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { type PointDeps, chooseRestorePoint, noSnapshotsText } from "./choose.ts";
 import { historiesOf, selectedCopies } from "./snapshots.ts";
+import { pointsTogether } from "./together.ts";
 
 export async function listVolumeHistory(
   deps: PointDeps,
@@ -56,37 +54,33 @@ export async function restoreVolumeAt(
     checkVolumeName(name);
   }
   const nodeId = nodeRef === "" ? undefined : findNode(store.view(), nodeRef).id;
-  const { backup, source } = await chooseRestorePoint(deps, { volume, at, destination, nodeId }, signal);
-  const overwrite = target === volume || request.overwrite;
-  const begun = await store.update((tx) =>
-    beginVolumeRestore(tx, {
-      backup,
-      ...(source && { source }),
-      volume: target,
-      overwrite,
-      stop: overwrite || request.stop,
-      keepsHistory: target === volume,
-      node: nodeId === undefined ? undefined : findNode(tx, nodeId),
-      newId: () => newId(deps.random),
-      limits: backupAccess?.limits,
-      restoreOptions: backupAccess?.restoreOptions,
-      authorize: backupAccess?.requireRestore,
+  const point = await chooseRestorePoint(deps, { volume, at, destination, nodeId }, signal);
+  const isInPlace = target === volume;
+  const isNamed = at?.time?.$case === "snapshotId";
+  const points =
+    isInPlace && !request.alone ? await pointsTogether(deps, { volume, nodeId, point, isNamed }, signal) : [point];
+  const overwrite = isInPlace || request.overwrite;
+  const groupId = points.length > 1 ? newId(deps.random) : "";
+  const [own, ...others] = await store.update((tx) =>
+    points.map(({ backup, source }, index) => {
+      const name = index === 0 ? target : backup.volume;
+      const begun = beginVolumeRestore(tx, {
+        backup,
+        ...(source && { source }),
+        volume: name,
+        overwrite,
+        stop: overwrite || request.stop,
+        keepsHistory: isInPlace,
+        groupId,
+        node: nodeId === undefined ? undefined : findNode(tx, nodeId),
+        newId: () => newId(deps.random),
+        limits: backupAccess?.limits,
+        restoreOptions: backupAccess?.restoreOptions,
+        authorize: backupAccess?.requireRestore,
+      });
+      return { ...begun, volume: name, skipped: "", error: "" };
     }),
   );
-  const others = target === volume ? volumesWrittenWith(store.view(), volume) : [];
-  if (others.length === 0) return begun;
-  const time = source === undefined ? "TIME" : backup.id;
-  const commands = others.map((name) => `"tsswarm volume restore ${name} --at ${time}"`).join(" and ");
-  const text = `The service that uses volume ${volume} also writes to ${others.join(", ")}, which this does not restore. If they must match, as a database and its log do, scale the service to 0, repeat this restore, and run ${commands}.`;
-  return { ...begun, warnings: [...begun.warnings, asWarning("volume-restored-alone", text)] };
-}
-
-/** The other volumes with a size that the volume's services write to. */
-function volumesWrittenWith(view: ReadTx, volume: string): readonly string[] {
-  const names = ownersOf(view, volume)
-    .filter(({ mount }) => !mount.readOnly)
-    .flatMap(({ service }) => service.spec.task.container.mounts)
-    .filter((mount) => !mount.readOnly && !isTemplate(mount.source) && sizedOptionsOf(mount) !== undefined)
-    .map(({ source }) => source);
-  return [...new Set(names)].filter((name) => name !== volume);
+  const { backup, restore, warnings } = defined(own, "the volume's own restore");
+  return { backup, restore, warnings, others };
 }

@@ -3,9 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { planScratch } from "../../../../../manager/features/one-off/scratch/plan.ts";
+import { isRestoringVolume } from "../../../../../manager/mechanisms/volumes/backups/restores.ts";
 import { EarlierData } from "../../../../../proto/gen/one-off.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
-import { DATA, RewindCluster, sized } from "../../../../support/clusters/rewind-cluster.ts";
+import { DATA, RewindCluster, sized, withImage } from "../../../../support/clusters/rewind-cluster.ts";
+import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 
 const LOG = "shop_files";
 const SHARED = "aaaaaaaaaaaa";
@@ -64,9 +66,56 @@ test("rollback --with-data passes over a replica's newest snapshot, which cannot
   assert.equal(volumes[0].snapshotId, SHARED);
 });
 
-test("volume restore --at names the volumes that it leaves at another time", async () => {
-  const { cluster } = await withThinnedHistories();
-  const { code, err } = await cluster.tsswarm(`volume restore ${DATA} --at ${SHARED} --detach`);
-  assert.match(err, /also writes to shop_files, .* "tsswarm volume restore shop_files --at aaaaaaaaaaaa"/);
+const restoresOf = ({ view }: RewindCluster): readonly string[] =>
+  view.volumeRestores
+    .all()
+    .map(({ snapshotId, volume }) => `${volume} ${snapshotId}`)
+    .sort();
+
+const restored = (cluster: RewindCluster) => (): boolean => !cluster.view.volumeRestores.all().some(isRestoringVolume);
+
+test("volume restore --at takes the other volumes along, and changes none unless all are staged", async () => {
+  const { atMs, cluster } = await withThinnedHistories();
+  const line = `volume restore ${LOG} --at ${new Date(atMs).toISOString()} --detach`;
+  const { code, out } = await cluster.tsswarm(line);
+  assert.match(out, /volume shop_files .* snapshot a{12} .*\n.*volume shop_data .* snapshot a{12} /);
   assert.equal(code, 0);
+  cluster.fault = ({ volume, work }) => (volume === DATA && work?.$case === "restore" ? "no space" : undefined);
+  cluster.until(restored(cluster));
+  assert.deepEqual([cluster.schemas.get(DATA), cluster.schemas.get(LOG)], ["2", "2"]);
+  cluster.fault = () => undefined;
+  await cluster.tsswarm(line);
+  cluster.newLeader();
+  cluster.until(() => cluster.schemas.get(DATA) === "1" && cluster.schemas.get(LOG) === "1");
+});
+
+test("volume restore --at fails without a shared snapshot of about that time, except with --alone or --as", async () => {
+  const { cluster, thin } = await withThinnedHistories();
+  cluster.settle(600_000);
+  const own = "c".repeat(12);
+  cluster.takeSnapshot(DATA, { id: own });
+  const restore = (flags: string) => cluster.tsswarm(`volume restore ${DATA} ${flags} --detach`);
+  assert.match((await restore("--at 0s")).err, /written together, .* the nearest is snapshot .* add --alone/);
+  assert.match((await restore(`--at ${own}`)).err, /nothing was changed, .* that time; .* add --alone/);
+  thin(() => true);
+  assert.match((await restore(`--at ${SHARED}`)).err, /nothing was changed/);
+  assert.match((await restore("--alone")).err, /--alone needs --at/);
+  assert.deepEqual(restoresOf(cluster), []);
+  await restore("--at 0s --as old");
+  await restore("--at 0s --alone");
+  assert.deepEqual(restoresOf(cluster), [`old ${own}`, `${DATA} ${own}`]);
+});
+
+test("a plain volume must match only if a database server writes to it", async () => {
+  for (const [image, expected] of [
+    ["postgres:18", 1],
+    ["app:1", 0],
+  ] as const) {
+    const cluster = new RewindCluster();
+    const db = withImage(specOf("shop_pg", [sized(LOG), local("shop_plain")]), image);
+    await cluster.deploy(1, { more: [db] });
+    cluster.takeSnapshot(LOG, { nodeId: cluster.view.volumes.byName(LOG)[0].nodeId });
+    const { code, err } = await cluster.tsswarm(`volume restore ${LOG} --at 0s --detach`);
+    assert.deepEqual([code, /shop_files, shop_plain are written together/.test(err)], [expected, expected === 1], err);
+  }
 });

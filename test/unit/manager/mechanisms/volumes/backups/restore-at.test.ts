@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { originOf } from "../../../../../../manager/mechanisms/volumes/origin.ts";
-import { preconditionError } from "../../../../../../proto/base/errors.ts";
+import { preconditionError, unavailable } from "../../../../../../proto/base/errors.ts";
 import { VolumeSupport } from "../../../../../../proto/gen/objects.ts";
 import { NodeVolumeHistory } from "../../../../../../proto/gen/volume-history.ts";
 import { VERSION } from "../../../../../../proto/model/levels.ts";
@@ -129,6 +129,21 @@ test("what is out of reach neither blocks a good snapshot nor leads to a much ol
   const { err, out } = await cluster.cli(`snapshots ${volume} -q`);
   assert.equal(out.trim(), idOf(300));
   assert.match(err, /is down, so its snapshots are not listed/);
+});
+
+test("the list names a node that is up but does not answer", async (t) => {
+  const { ages, cluster, home, replica } = await open(t);
+  Object.assign(ages, { [home]: [3], [replica]: [6] });
+  const { streams } = cluster;
+  cluster.streams = {
+    connect(target, ...rest) {
+      if (target.nodeId === replica) throw unavailable("it has no session");
+      return streams.connect(target, ...rest);
+    },
+  };
+  const { err, out } = await cluster.cli(`snapshots ${volume} -q`);
+  assert.equal(out.trim(), idOf(3));
+  assert.match(err, /did not answer \(it has no session\), so its snapshots are not listed/);
 });
 
 test("a plain volume offers only its own backups, also those from before a restore", async (t) => {
