@@ -16,8 +16,8 @@ export const IMAGE = "btrfs.img";
 export const RESIZED_BYTES_MIN: number = 256 * 2 ** 20;
 export const FINISH_MS_MAX = 600_000;
 const FIRST_METADATA_BYTES = 8 * 2 ** 20;
-/** A smaller file system has chunks that any large write fills completely. */
-const LARGE_CHUNKS_BYTES_MIN = 2 ** 30;
+/** A chunk takes up to an eighth of the file system, which must not leave it nearly full. */
+const RESERVING_SHARE_MIN = 0.25;
 
 /** Held from the check for free space until the space is taken. */
 const allocating = new Semaphore(1);
@@ -75,17 +75,19 @@ export async function sysfsOf(device: string): Promise<string> {
 }
 
 /**
- * mkfs gives metadata only a small chunk, and large writes can turn all other space into half-empty data chunks. Writes and
- * snapshots would then fail with a third of the volume free, so this moves the metadata to a chunk of the normal size.
+ * mkfs gives metadata only a small chunk, and the kernel removes a second one whenever it is empty, so large writes can turn
+ * all other space into data chunks. Writes would then fail with a third of the volume free, and no snapshot could be
+ * deleted, so this moves the metadata to a chunk of the normal size.
  */
 export async function reserveMetadata(
   { dir, sysfs }: Readonly<Record<"dir" | "sysfs", string>>,
   signal: AbortSignal,
 ): Promise<void> {
   const chunkBytes = Number(await readFile(join(sysfs, "allocation", "metadata", "total_bytes"), "utf8"));
-  if (chunkBytes > FIRST_METADATA_BYTES || (await imageBytes(dir)) < LARGE_CHUNKS_BYTES_MIN) return;
-  // It fails if there is no space left to reserve.
-  await run(["btrfs", "balance", "start", "--force", "-m", poolOf(dir)], signal).catch(
+  const { availableBytes, totalBytes } = await spaceOf(dir);
+  if (chunkBytes > FIRST_METADATA_BYTES || availableBytes < totalBytes * RESERVING_SHARE_MIN) return;
+  // Without the filter, the system chunk would grow too. The balance fails if data chunks already take all space.
+  await run(["btrfs", "balance", "start", "--force", "-m", "-susage=0", poolOf(dir)], signal).catch(
     unlessCode("ResourceExhausted", "FailedPrecondition"),
   );
 }
