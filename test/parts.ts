@@ -142,6 +142,7 @@ export const PARTS: readonly Part[] = [
       "volumes/replicas.test.ts": "a plain volume is converted, and removed with its replica",
       "volumes/selinux-labels.test.ts": "SELinux labels do not travel with a volume",
       "volumes/restore-in-use.test.ts": "a backup and its restore",
+      "volumes/history.test.ts": "snapshots are taken, expire and give way to a writer",
       "volumes/failover.test.ts": "a failover to a replica, and the old node's return",
       "volumes/automatic-failover.test.ts": "a home that is cut off freezes, and its standby takes over",
     },

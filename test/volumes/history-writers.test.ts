@@ -81,22 +81,28 @@ test("a user's pause outlasts the daemon's, whichever began first", async (t) =>
   assert.equal(container.running()?.isPaused(), true);
 });
 
-test("a container that replaces most of its data at full speed gets the space that snapshots held", async (t) => {
-  const write = "busybox dd if=/dev/zero of=/big/file bs=1M count=1400 conv=fsync";
-  const script = `set -e; ${write}; echo >/big/ready; until [ -e /big/go ]; do sleep 0.1; done; busybox rm /big/file; ${write}; echo >/big/done; exec sleep 600`;
-  const container = await runOn(t, ["big"], script, "2G");
-  const has = (file: string) => readdirSync(volumes.dirOf("big")).includes(file);
-  const until = async (file: string) => {
-    while (!has(file) && container.running() !== undefined) await setTimeout(50);
-    assert.ok(has(file), `the container failed before ${file}`);
-  };
-  await until("ready");
-  await takeSnapshots(deps, { homes: new Map([["big", poolOf("big")]]), id: "000000000000", kind: "release" }, NEVER);
-  assert.equal((await listHistory(poolOf("big"))).length, 1);
-  const stop = new AbortController();
-  t.after(() => stop.abort());
-  new HistoryKeeper(deps).run(stop.signal).catch(() => undefined);
-  shell("touch go", volumes.dirOf("big"));
-  await until("done");
-  assert.ok((await listHistory(poolOf("big"))).every(({ kind }) => kind !== "release"));
-});
+for (const [size, writtenMiB] of [
+  [2048, 1400],
+  [512, 320],
+  [256, 160],
+])
+  test(`a container that replaces most of ${size} MiB at full speed gets the space that snapshots held`, async (t) => {
+    const name = `big${size}`;
+    const write = `busybox dd if=/dev/zero of=file bs=1M count=${writtenMiB} conv=fsync`;
+    const script = `set -e; cd /${name}; ${write}; echo >ready; until [ -e go ]; do sleep 0.1; done; busybox rm file; ${write}; echo >done; exec sleep 600`;
+    const container = await runOn(t, [name], script, `${size}M`);
+    const has = (file: string) => readdirSync(volumes.dirOf(name)).includes(file);
+    const until = async (file: string) => {
+      while (!has(file) && container.running() !== undefined) await setTimeout(50);
+      assert.ok(has(file), `the container failed before ${file}`);
+    };
+    await until("ready");
+    await takeSnapshots(deps, { homes: new Map([[name, poolOf(name)]]), id: "000000000000", kind: "release" }, NEVER);
+    assert.equal((await listHistory(poolOf(name))).length, 1);
+    const stop = new AbortController();
+    t.after(() => stop.abort());
+    new HistoryKeeper(deps).run(stop.signal).catch(() => undefined);
+    shell("touch go", volumes.dirOf(name));
+    await until("done");
+    assert.ok((await listHistory(poolOf(name))).every(({ kind }) => kind !== "release"));
+  });
