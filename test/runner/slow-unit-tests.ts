@@ -70,5 +70,13 @@ export const SLOW_UNIT_TESTS: FileList = {
   "remote/user-connections.test.ts": "opens many TLS connections",
   "remote/cluster-port.test.ts": "opens many TLS connections",
   "events/live-events.test.ts": "has many listeners",
+  "cli/stack/local-edits.test.ts": "deploys projects with files again and again",
+  "cli/stack/rollback-files.test.ts": "deploys and rolls back projects with files",
+  "cli/stack/unlisted-files.test.ts": "deploys projects with large directories",
+  "cli/stack/remembered-settings.test.ts": "deploys dozens of projects",
+  "cli/stack/values.test.ts": "looks for a password in every output of many deploys",
+  "client/project-identity.test.ts": "creates many git repositories",
+  "volume/sent-journal.test.ts": "simulates a crash at every disk call",
+  "routes/protection-properties.test.ts": "many random changes to routes",
   "programs.test.ts": "starts every test program",
 };
