@@ -325,7 +325,7 @@ export class TaskManager {
       logger.warn("failed to clean up a task; retrying", { task: this.#task.id, error: errorText(error) });
     await retry({ clock, signal, delay: this.#backoff, retriesAssertions: true, onRetry }, async () => {
       if (!isTerminal(this.#task.status.state)) await controller.shutdown(signal);
-      await controller.remove(signal);
+      await controller.remove(signal, this.#task.status.state);
     });
   }
 }

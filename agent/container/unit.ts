@@ -210,10 +210,11 @@ export class ContainerUnit {
     if (after.kind === "ended" && after.exit !== undefined) await onEnd?.(after.exit);
   }
 
-  async remove(signal: AbortSignal): Promise<void> {
+  /** `attemptOf` is for the trash (agent/volume/trash/entry.ts). */
+  async remove(signal: AbortSignal, attemptOf?: string): Promise<void> {
     signal.throwIfAborted();
     await this.#releaseResources();
-    await this.#options.deps.volumes.forget(this.id, signal);
+    await this.#options.deps.volumes.forget(this.id, signal, attemptOf);
     await this.#options.deps.logs.remove(this.id);
     await removeStored(this.#options.deps.storage, this.dir);
     this.#failed = true;

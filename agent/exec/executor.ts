@@ -1,7 +1,7 @@
 // The interface through which the agent runs tasks, modeled on SwarmKit's agent/exec. The container executor implements
 // it, and tests use a fake. A Controller performs one step at a time, and step.ts chooses the step.
 
-import type { ContainerStatus, FileVersion, NodeDescription } from "../../proto/gen/objects.ts";
+import type { ContainerStatus, FileVersion, NodeDescription, TaskState } from "../../proto/gen/objects.ts";
 import type { ClosedPorts } from "../../proto/gen/route-specs.ts";
 import type { PortConfig } from "../../proto/gen/specs.ts";
 import type { Capsule, CapsulesOpen, StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
@@ -59,7 +59,7 @@ export interface Controller {
   /** Sends the stop signal, and SIGKILL after the grace period. Resolves when the container has exited. */
   shutdown(signal: AbortSignal): Promise<void>;
   /** Removes what `prepare` created. Idempotent, and allowed if the container has exited or never started. */
-  remove(signal: AbortSignal): Promise<void>;
+  remove(signal: AbortSignal, lastState?: TaskState): Promise<void>;
   /** The last known status, including the exit code and signal after an exit. */
   status(): { readonly container: ContainerStatus | undefined; readonly ports: readonly PortConfig[] };
   /** The process limit, if the container has hit it. `wait` then calls its `report`. */

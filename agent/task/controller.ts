@@ -198,11 +198,12 @@ export class ContainerController implements Controller {
     return this.#thenUnmounted(this.#shutdown(signal), signal);
   }
 
-  async remove(signal: AbortSignal): Promise<void> {
+  async remove(signal: AbortSignal, lastState?: TaskState): Promise<void> {
     await keepAnonymousVolumes(this.#deps, this.#task, signal);
     await keepPrivateCopies(this.#deps, { task: this.#task, unit: this.#unit }, signal);
     if (this.spec.logDriver === REDIS_DRIVER) await this.#deps.shipper?.rescue(this.#unit.dir);
-    return this.#unit.remove(signal);
+    const hasExited = lastState === TaskState.COMPLETE || lastState === TaskState.FAILED;
+    return this.#unit.remove(signal, hasExited ? `${this.#task.serviceId}-${this.#task.specVersion}` : undefined);
   }
 
   status(): { readonly container: ContainerStatus | undefined; readonly ports: readonly PortConfig[] } {

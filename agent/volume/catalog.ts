@@ -42,7 +42,7 @@ export interface CatalogOptions {
   }) => void;
 }
 
-export interface RemovalRequest extends Pick<Disposal, "remover"> {
+export interface RemovalRequest extends Pick<Disposal, "attemptOf" | "remover"> {
   /** A current copy of the same lineage is known to exist. */
   readonly hasSuccessor?: boolean;
   readonly skipsTrash?: boolean | undefined;
@@ -205,23 +205,19 @@ export class VolumeCatalog {
 
   /** Call it before the volume is detached. */
   async fateOf(volume: StoredVolume, request: Disposal & RemovalRequest, signal: AbortSignal): Promise<Fate> {
-    const { cause, hasSuccessor = false, remover, skipsTrash } = request;
+    const { attemptOf, cause, hasSuccessor = false, remover, skipsTrash } = request;
     if (skipsTrash === true || this.#options.isMember?.() !== true) return "deleted";
     const { isWorthKeeping } = await import("./trash/worth.ts");
     const backend = await this.backends.of(volume.record);
-    return (await isWorthKeeping({ volume, backend, hasSuccessor }, signal)) ? { cause, remover } : "deleted";
+    return (await isWorthKeeping({ volume, backend, hasSuccessor }, signal))
+      ? { attemptOf, cause, remover }
+      : "deleted";
   }
 
   /** Frees the path of a detached volume. */
   async dispose(volume: StoredVolume, fate: Fate): Promise<void> {
     if (fate === "deleted") return this.discard(volume.path);
     await this.trash.add(volume, fate);
-    if (volume.record.containerId === "") return;
-    const { surplusAnonymous } = await import("./trash/anonymous.ts");
-    for (const { id } of surplusAnonymous(this.trash.list()))
-      void this.trash.purge(id, new AbortController().signal).catch((error: unknown) => {
-        this.#options.logger.warn("failed to delete an anonymous volume in the trash", { error: errorText(error) });
-      });
   }
 
   /** Disposes of a plain directory with a volume.json, whose data was displaced from a volume. */

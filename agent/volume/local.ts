@@ -321,13 +321,15 @@ export class LocalVolumes {
 
   /**
    * Drops a removed container's references, and removes its anonymous volumes unless another container uses them.
-   * Idempotent.
+   * Idempotent. `attemptOf` is as in Disposal.
    */
-  async forget(containerId: string, signal: AbortSignal): Promise<void> {
+  async forget(containerId: string, signal: AbortSignal, attemptOf?: string): Promise<void> {
     await this.release(containerId, signal);
     await this.#users.remove(containerId);
     const own = this.#catalog.all().filter((record) => record.containerId === containerId);
-    for (const { name } of own) if (this.#users.of(name).length === 0) await this.remove(name, signal);
+    for (const { name } of own) if (this.#users.of(name).length === 0) await this.remove(name, signal, { attemptOf });
+    if (own.length > 0 && this.trash.list().length > 0)
+      void (await import("./trash/anonymous.ts")).limitAnonymous(this.#catalog, this.#options.logger);
   }
 
   /** Releases the volumes of all containers that are not in this set. */

@@ -1,30 +1,73 @@
-// Limits the anonymous volumes of tasks in the trash, to which a crash loop would add one for each attempt. A service's
-// removal adds those of all its tasks at once, and the running task's has then existed for the shortest time, so the
-// newest stay as well as the longest-lived.
+// Limits the anonymous volumes of tasks in the trash, to which each replaced task adds one.
+// Invariant: only the volume of a task that soon exited by itself is deleted early, and only for later attempts of the
+// same slot and service version. All others are at most merged, so that the number of entries stays low.
 
+import { errorText } from "../../../proto/base/errors.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { kindOf } from "../backends.ts";
+import type { VolumeCatalog } from "../catalog.ts";
 import type { Trashed } from "./entry.ts";
+import { TRASH } from "./trash.ts";
 
-/** For one path of one slot: this many of the newest stay, and this many of the longest-lived. */
-export const PER_MOUNT_KEPT = 3;
-export const PER_NODE_MAX = 500;
-/** A volume that existed for this long is not that of a crash loop, so only the node's limit applies to it. */
+/** Of a crash loop. By default a slot has this many tasks, whose volumes a service's removal adds at once. */
+export const NEWEST_KEPT = 5;
+/** The task before a crash loop has usually run for longer than those in it. */
+export const LONGEST_KEPT = 3;
+/** A volume that existed for this long is not that of a crash loop. */
 export const LONG_LIVED_MS = 3_600_000;
+/** A crash loop has ended once it has added nothing for this long. */
+export const QUIET_MS = 600_000;
+/** A node with more entries than this merges some. */
+export const UNMERGED_MAX = 100;
+export const MERGED_MAX = 50;
 
-export function surplusAnonymous(entries: readonly Trashed[]): readonly Trashed[] {
-  const longestFirst = entries
-    .filter(({ record }) => record.containerId !== "")
-    .sort((a, b) => lifetimeMs(b) - lifetimeMs(a));
-  const groups = [...Map.groupBy(longestFirst, ({ id, record }) => record.slotMount ?? id).values()];
-  const newest = (count: number): readonly Trashed[] =>
-    groups.flatMap((group) => group.toSorted((a, b) => b.record.createdAtMs - a.record.createdAtMs).slice(0, count));
-  const allowed = new Set([
-    ...newest(PER_MOUNT_KEPT),
-    ...groups.flatMap((group) => group.slice(0, PER_MOUNT_KEPT)),
-    ...longestFirst.filter((entry) => lifetimeMs(entry) >= LONG_LIVED_MS),
-  ]);
-  const ranked = new Set([...newest(1), ...longestFirst.filter((entry) => allowed.has(entry))]);
-  const kept = new Set(ranked.values().take(PER_NODE_MAX));
-  return longestFirst.filter((entry) => !kept.has(entry));
+/** Never rejects, because the next volume brings another attempt. */
+export async function limitAnonymous(catalog: VolumeCatalog, logger: Logger): Promise<void> {
+  const { signal } = new AbortController();
+  const { trash } = catalog;
+  const limit = async (): Promise<void> => {
+    for (const { id } of surplusAttempts(trash.list())) await trash.purge(id, signal);
+    const parts = nextToMerge(trash.list());
+    if (parts.length === 0) return;
+    const merged = await (await import("./files.ts")).trashTogether(catalog, parts);
+    // One that was restored meanwhile shares its files with the merged entry, and one that was purged must not return.
+    const isCurrent = parts.every((entry) => trash.list().includes(entry));
+    await Promise.all((isCurrent ? parts : [merged]).map(({ id }) => trash.purge(id, signal)));
+  };
+  await catalog.withLock(TRASH, limit, signal).catch((error: unknown) => {
+    logger.warn("failed to limit the anonymous volumes in the trash", { error: errorText(error) });
+  });
+}
+
+export function surplusAttempts(entries: readonly Trashed[]): readonly Trashed[] {
+  return crashLoops(entries).flatMap((loop) => {
+    const longest = loop.toSorted((a, b) => lifetimeMs(b) - lifetimeMs(a)).slice(0, LONGEST_KEPT);
+    const newestFirst = loop.toSorted((a, b) => b.record.createdAtMs - a.record.createdAtMs);
+    return newestFirst.slice(NEWEST_KEPT).filter((each) => !longest.includes(each) && lifetimeMs(each) < LONG_LIVED_MS);
+  });
+}
+
+/**
+ * The oldest entries of the stack that has the most, because a stack's label decides who may restore them. Merging
+ * those of a crash loop in progress would exempt it from its limit.
+ */
+export function nextToMerge(entries: readonly Trashed[]): readonly Trashed[] {
+  const sinceMs = (entries.at(-1)?.removedAtMs ?? 0) - QUIET_MS;
+  const active = crashLoops(entries).filter((loop) => loop.some(({ removedAtMs }) => removedAtMs > sinceMs));
+  const looping = new Set(active.flat().filter((entry) => lifetimeMs(entry) < LONG_LIVED_MS));
+  const mergeable = entries.filter(
+    (entry) => entry.record.containerId !== "" && kindOf(entry.record) === "directory" && !looping.has(entry),
+  );
+  if (mergeable.length <= UNMERGED_MAX) return [];
+  const stacks = Map.groupBy(mergeable, ({ record }) => record.labels[STACK_LABEL]);
+  const [largest = []] = [...stacks.values()].sort((a, b) => b.length - a.length);
+  return largest.length > 1 ? largest.slice(0, MERGED_MAX) : [];
+}
+
+function crashLoops(entries: readonly Trashed[]): readonly (readonly Trashed[])[] {
+  const attempts = entries.filter(({ attemptOf }) => attemptOf !== undefined);
+  return [...Map.groupBy(attempts, ({ attemptOf, id, record }) => `${attemptOf} ${record.slotMount ?? id}`).values()];
 }
 
 function lifetimeMs({ record, removedAtMs }: Trashed): number {

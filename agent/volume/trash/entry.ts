@@ -1,5 +1,5 @@
-// An entry of the trash: a volume's directory, renamed to ID.TIME.CAUSE.REMOVER. All that the volume's own record
-// does not say is in that name, so one rename adds an entry atomically and needs no free space.
+// An entry of the trash: a volume's directory, renamed to ID.TIME.CAUSE.REMOVER[.ATTEMPT_OF]. All that its own
+// record does not say is in that name, so one rename adds an entry atomically and needs no free space.
 
 import { join } from "node:path";
 import { readJsonFile } from "../../../proto/base/json-file.ts";
@@ -11,7 +11,7 @@ import type { StoredVolume } from "../types.ts";
 export const ORIGINAL_RECORD = "trashed.json";
 /** Only in an entry whose data is a snapshot (replaced.ts). */
 export const SNAPSHOT_FILE = "snapshot.json";
-const NAME = /^([0-9a-z]{25})\.(\d+)\.(removed|replaced)\.([\w-]*)$/;
+const NAME = /^([0-9a-z]{25})\.(\d+)\.(removed|replaced)\.([\w-]*)(?:\.([\w-]+))?$/;
 /** A file name has at most 255 bytes. */
 const AUTHOR_BYTES_MAX = 100;
 const REMOVAL_ID_BYTES_MAX = 32;
@@ -19,6 +19,8 @@ const REMOVAL_ID_BYTES_MAX = 32;
 export interface Disposal {
   readonly cause: "removed" | "replaced";
   readonly remover?: Remover | undefined;
+  /** For the anonymous volume of a task that exited by itself: SERVICE_ID-SPEC_VERSION. */
+  readonly attemptOf?: string | undefined;
 }
 
 export interface ReplacedSnapshot {
@@ -34,19 +36,21 @@ export interface Trashed extends Disposal, StoredVolume {
   readonly snapshot?: ReplacedSnapshot | undefined;
 }
 
-export function entryName({ cause, id, removedAtMs, remover }: Omit<Trashed, "path" | "record">): string {
+export function entryName({ attemptOf, cause, id, removedAtMs, remover }: Omit<Trashed, "path" | "record">): string {
   const limited = (text: string | undefined, bytes: number): string =>
     Buffer.from(text ?? "").toString("utf8", 0, bytes);
   const author = limited(remover?.author, AUTHOR_BYTES_MAX);
   const removalId = limited(remover?.removalId, REMOVAL_ID_BYTES_MAX);
   const encoded =
     remover === undefined ? [] : Remover.encode(Remover.create({ ...remover, author, removalId })).finish();
-  return [id, removedAtMs, cause, Buffer.from(encoded).toString("base64url")].join(".");
+  return [id, removedAtMs, cause, Buffer.from(encoded).toString("base64url"), ...(attemptOf ? [attemptOf] : [])].join(
+    ".",
+  );
 }
 
 /** Returns undefined if the name or the record is invalid. */
 export async function readEntry(dir: string, name: string): Promise<Trashed | undefined> {
-  const [, id, time, cause, encoded = ""] = NAME.exec(name) ?? [];
+  const [, id, time, cause, encoded = "", attemptOf] = NAME.exec(name) ?? [];
   if (id === undefined) return undefined;
   const path = join(dir, name);
   const original = await readVolume(path, ORIGINAL_RECORD);
@@ -60,6 +64,7 @@ export async function readEntry(dir: string, name: string): Promise<Trashed | un
     removedAtMs: Number(time),
     cause: cause as Disposal["cause"],
     remover,
+    attemptOf,
     path,
     record,
   };

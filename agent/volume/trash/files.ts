@@ -1,9 +1,10 @@
-// Puts single files that `up --replace` displaced into the trash, as a plain volume. They are linked, so the caller must
-// delete the originals afterwards, and a crash before that only adds them twice.
+// Puts files into the trash as a plain volume: those that `up --replace` displaced, or those of several entries. They
+// are linked, so the caller must delete the originals afterwards, and a crash before that only adds them twice.
 
 import { rmdir } from "node:fs/promises";
 import { join } from "node:path";
 import { syncFileSystem } from "../../../native/index.ts";
+import { defined } from "../../../proto/base/assert.ts";
 import { FILES_ENTRY } from "../../../proto/model/image/project-files.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { LIST_LABEL } from "../../../proto/model/volume/directory.ts";
@@ -11,10 +12,13 @@ import type { SeedList } from "../../../proto/rpc/sent-files.ts";
 import type { VolumeCatalog } from "../catalog.ts";
 import { DATA, type VolumeRecord, createVolumeDir } from "../record.ts";
 import { cloneAt, entryAt, statAt, walk } from "../sent/tree.ts";
+import type { StoredVolume } from "../types.ts";
+import type { Trashed } from "./entry.ts";
 
 /** Some files of a volume get another name, so that no restore takes them for the whole volume. */
 const PARTIAL = "-replaced";
 const STEM_LENGTH_MAX = 240;
+const SHORT_NAME_LENGTH = 12;
 
 interface Volume {
   readonly catalog: VolumeCatalog;
@@ -22,8 +26,9 @@ interface Volume {
 }
 
 /** A bound file is all that its volume holds. */
-export function trashBoundFile({ catalog, name }: Volume, path: string): Promise<void> {
-  return addVolume(catalog, catalog.find(name).record, (data) => clone({ from: path, to: join(data, FILES_ENTRY) }));
+export async function trashBoundFile({ catalog, name }: Volume, path: string): Promise<void> {
+  const fill = (data: string): Promise<void> => clone({ from: path, to: join(data, FILES_ENTRY) });
+  await catalog.displace((await assemble(catalog, catalog.find(name).record, fill)).path);
 }
 
 /** Does nothing unless a service wrote one of the files in `saved`. */
@@ -49,24 +54,40 @@ export async function trashDisplaced(
     name: name.slice(0, STEM_LENGTH_MAX) + PARTIAL,
     labels: stack === undefined ? {} : { [STACK_LABEL]: stack },
   };
-  await addVolume(catalog, { ...record, ...(isComplete ? { labels } : partial) }, async (data) => {
+  const { path } = await assemble(catalog, { ...record, ...(isComplete ? { labels } : partial) }, async (data) => {
     await rmdir(data);
     await clone({ from: saved, to: data });
   });
+  await catalog.displace(path);
 }
 
-async function addVolume(
+/** Adds one volume with a directory for each entry. They are anonymous volumes of one stack, oldest first. */
+export async function trashTogether(catalog: VolumeCatalog, entries: readonly Trashed[]): Promise<Trashed> {
+  const oldest = defined(entries[0], "an entry").record;
+  const stack = oldest.labels[STACK_LABEL];
+  const name = `${stack ?? "tasks"}_anonymous.${oldest.name.slice(0, SHORT_NAME_LENGTH)}`;
+  const record = { ...oldest, name, labels: stack === undefined ? {} : { [STACK_LABEL]: stack } };
+  const merged = await assemble(catalog, record, async (data) => {
+    for (const entry of entries) {
+      const mount = (entry.record.slotMount ?? "").replaceAll(/[^\w.-]+/g, "_").slice(0, STEM_LENGTH_MAX);
+      const to = join(data, `${mount}.${entry.record.name.slice(0, SHORT_NAME_LENGTH)}`);
+      await clone({ from: join(entry.path, DATA), to });
+    }
+  });
+  return catalog.trash.add(merged, { cause: "removed" });
+}
+
+/** Creates the volume in a temporary directory. */
+async function assemble(
   catalog: VolumeCatalog,
   { createdAtMs, labels, name }: VolumeRecord,
   fill: (data: string) => Promise<void>,
-): Promise<void> {
+): Promise<StoredVolume> {
   const path = catalog.temporary();
-  await createVolumeDir(
-    { name, labels, createdAtMs, options: {}, containerId: "" },
-    { path, temporary: catalog.temporary(), fill: (dir) => fill(join(dir, DATA)) },
-  );
+  const record = { name, labels, createdAtMs, options: {}, containerId: "" };
+  await createVolumeDir(record, { path, temporary: catalog.temporary(), fill: (dir) => fill(join(dir, DATA)) });
   await syncFileSystem(path, new AbortController().signal);
-  await catalog.displace(path);
+  return { path, record };
 }
 
 function clone({ from, to }: Readonly<Record<"from" | "to", string>>): Promise<void> {

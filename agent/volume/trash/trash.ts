@@ -85,10 +85,10 @@ export class NodeTrash {
   /** Moves a detached directory with a volume.json into the trash. It must be on the disk of the volumes. */
   async add(
     { path: from, record, snapshot }: StoredVolume & Pick<Trashed, "snapshot">,
-    { cause, remover }: Disposal,
+    { attemptOf, cause, remover }: Disposal,
   ): Promise<Trashed> {
     const { clock, random } = this.#options;
-    const fields = { id: newId(random), removedAtMs: Math.floor(clock.now()), cause, remover };
+    const fields = { id: newId(random), removedAtMs: Math.floor(clock.now()), attemptOf, cause, remover };
     const entry = { ...fields, ...(snapshot && { snapshot }), record, path: join(this.dir, entryName(fields)) };
     await mkdir(this.dir, { recursive: true, mode: 0o700 });
     // A crash at the end of a restore leaves it.

@@ -1,17 +1,23 @@
 // The anonymous volumes of tasks in the trash.
 
 import assert from "node:assert/strict";
-import { appendFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
+  LONGEST_KEPT,
   LONG_LIVED_MS,
-  PER_MOUNT_KEPT,
-  PER_NODE_MAX,
-  surplusAnonymous,
+  MERGED_MAX,
+  NEWEST_KEPT,
+  QUIET_MS,
+  UNMERGED_MAX,
+  nextToMerge,
+  surplusAttempts,
 } from "../../../../../agent/volume/trash/anonymous.ts";
+import type { Trashed } from "../../../../../agent/volume/trash/entry.ts";
 import { fileSystemNow } from "../../../../../agent/volume/untouched.ts";
+import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { spinUntil } from "../../../../support/time/spin-until.ts";
 import { TrashNode, signal } from "./support/node.ts";
 
@@ -37,40 +43,73 @@ test("one goes to the trash only if its task wrote to it, and is restored as a n
   assert.deepEqual([node.volumes.named().length, node.read("rescued")], [1, "image+task"]);
 });
 
-test("a crash loop leaves only a few, and never displaces that of a task that ran for long", async (t) => {
-  const node = await TrashNode.start(t);
-  const start = async (id: string): Promise<void> => {
-    const dir = await node.hold(id, {});
-    await sleep(TICK_MS);
-    writeFileSync(join(dir, "file"), id);
-  };
-  await start("long");
-  for (const id of "abcdefg") await start(id);
+async function startTasks(node: TrashNode, ids: readonly string[], stack?: string): Promise<void> {
+  const dirs = await Promise.all(ids.map((id) => node.hold(id, { stack })));
   await sleep(TICK_MS);
-  for (const id of ["a", "b", "long", "c", "d", "e", "f", "g"]) await node.volumes.forget(id, signal);
-  await spinUntil(() => node.volumes.trash.list().length <= 2 * PER_MOUNT_KEPT && !node.volumes.trash.isPurging);
-  assert.match(node.trash().join(), / long\b/);
+  for (const [index, dir] of dirs.entries()) writeFileSync(join(dir, "file"), ids[index] ?? "");
+}
+
+const numbered = (prefix: string, length: number): string[] => Array.from({ length }, (_, at) => `${prefix}${at}`);
+const contents = (node: TrashNode): string[] => node.trash().flatMap((line) => line.split(" ").slice(2));
+
+test("a crash loop leaves only a few, also across a restart, and displaces none that a command removed", async (t) => {
+  const node = await TrashNode.start(t);
+  const [stopped, crashed] = [numbered("stopped", 10), numbered("crashed", 12)];
+  await startTasks(node, [...stopped, "earlier", ...crashed]);
+  for (const id of stopped) await node.volumes.forget(id, signal);
+  await node.volumes.forget("earlier", signal, "service-1");
+  for (const [index, id] of crashed.entries()) {
+    if (index === NEWEST_KEPT) await node.restart();
+    await node.volumes.forget(id, signal, "service-2");
+  }
+  const { trash } = node.volumes;
+  await spinUntil(() => trash.list().length <= stopped.length + 1 + NEWEST_KEPT + LONGEST_KEPT && !trash.isPurging);
+  assert.deepEqual(contents(node).slice(0, stopped.length + 1), [...stopped, "earlier"]);
 });
 
-test("the removal of a service keeps its running task's, and those of all tasks that ran for long", () => {
-  const surplusOf = (stepMs: number): readonly string[] => {
-    const entries = Array.from({ length: 8 }, (_, index) => ({
-      id: String(index),
-      removedAtMs: 8 * stepMs,
-      record: { createdAtMs: index * stepMs, containerId: "c", slotMount: "db.1 /data" },
-    }));
-    return surplusAnonymous(entries as never).map(({ id }) => id);
-  };
-  assert.deepEqual(surplusOf(1_000), ["3", "4"]);
-  assert.deepEqual(surplusOf(LONG_LIVED_MS), []);
+test("many stopped tasks lose nothing: the oldest of the stack with the most are merged, and can be restored", async (t) => {
+  const node = await TrashNode.start(t);
+  const ids = numbered("churn", UNMERGED_MAX);
+  await startTasks(node, ["real"], "bank");
+  await startTasks(node, ids, "shop");
+  for (const id of ["real", ...ids]) await node.volumes.forget(id, signal);
+  const { trash } = node.volumes;
+  await spinUntil(() => trash.list().length === UNMERGED_MAX - MERGED_MAX + 2 && !trash.isPurging);
+  assert.deepEqual(contents(node).sort(), [...ids, "real"].sort());
+  assert.match(node.trash()[0] ?? "", / removed real$/);
+  const { labels, name } = trash.find(node.newest()).record;
+  assert.deepEqual([name.split(".")[0], labels], ["shop_anonymous", { [STACK_LABEL]: "shop" }]);
+  await (
+    await node.stage(node.newest(), name)
+  )();
+  const dirs = readdirSync(node.volumes.dirOf(name));
+  assert.equal(dirs.filter((dir) => /^web\.1_data\.[0-9a-f]{12}$/.test(dir)).length, MERGED_MAX);
 });
 
-test("all slots together are limited too, and named volumes do not count", () => {
-  const entry = (id: number, containerId: string) => ({
-    id: String(id),
-    removedAtMs: id,
-    record: { createdAtMs: 0, containerId, slotMount: `job.${id} /data` },
-  });
-  const entries = [entry(0, ""), ...Array.from({ length: PER_NODE_MAX + 1 }, (_, index) => entry(index + 1, "c"))];
-  assert.deepEqual(surplusAnonymous(entries as never), [entries[1]]);
+/** Each is removed after `lifetimeMs`, one millisecond after the one before. */
+function attempts(length: number, { lifetimeMs = 1_000, slots = 1 } = {}): readonly Trashed[] {
+  return Array.from({ length }, (_, at) => ({
+    id: String(at),
+    path: "",
+    cause: "removed",
+    attemptOf: "service-1",
+    removedAtMs: at + lifetimeMs,
+    record: { name: "", labels: {}, options: {}, createdAtMs: at, containerId: "c", slotMount: `db.${at % slots} /d` },
+  }));
+}
+
+test("a slot keeps its newest and longest-lived attempts and all that ran for long, whatever other slots do", () => {
+  assert.deepEqual(
+    surplusAttempts(attempts(10)).map(({ id }) => id),
+    ["4", "3"],
+  );
+  assert.deepEqual(surplusAttempts(attempts(10, { lifetimeMs: LONG_LIVED_MS })), []);
+  assert.deepEqual(surplusAttempts(attempts(1_000, { slots: 1_000 })), []);
+});
+
+test("the attempts of a crash loop are merged only once it has ended", () => {
+  const entries = attempts(2 * UNMERGED_MAX, { slots: UNMERGED_MAX });
+  assert.deepEqual(nextToMerge(entries), []);
+  const later = attempts(1, { lifetimeMs: 2 * QUIET_MS }).map((each) => ({ ...each, attemptOf: undefined }));
+  assert.deepEqual(nextToMerge([...entries, ...later]), entries.slice(0, MERGED_MAX));
 });
