@@ -1,6 +1,7 @@
 // Renews a kept anonymous volume for `up --renew-anon-volumes`. The volume changes places with an empty one, and its
 // old data waits inside the new directory (staging.ts), so that the deploy's rollback can exchange them again.
-// Invariant: a volume has at most one earlier copy. The one before it goes to the trash.
+// Invariant: a volume has at most one earlier copy. It goes to the trash when the deploy succeeds, or else at the next
+// renewal.
 
 import { lstat } from "node:fs/promises";
 import { join } from "node:path";
@@ -51,6 +52,12 @@ export async function followRenewal({ catalog, staging }: Deps, request: Request
     await staging.exchange(empty);
   } else await catalog.save(relabeled(record, { renewal, origin: record.labels[ORIGIN_LABEL] }));
   return isRestored || isRenewed;
+}
+
+/** Call it under the volume's lock, once nothing can roll the renewal back. */
+export async function settleRenewal(catalog: VolumeCatalog, { path, record }: StoredVolume, id: string): Promise<void> {
+  const earlierPath = join(path, EARLIER);
+  if (renewalOf(record).id === id && (await exists(earlierPath))) await catalog.displace(earlierPath);
 }
 
 /** Data that the service has not labeled is from before its first renewal. */

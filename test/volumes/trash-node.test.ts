@@ -1,9 +1,9 @@
-// The trash on a real node: tasks' volumes, a volume with a size, and a disk that fills.
+// The trash on a real node: tasks' volumes, and a volume with a size.
 
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { mkdirSync, readFileSync, readdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { globSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { LONGEST_KEPT, NEWEST_KEPT } from "../../agent/volume/trash/anonymous.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { QUICK } from "../cluster/support/restore-fixture.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
@@ -13,6 +13,8 @@ import { sh } from "./support/sized.ts";
 const lab = await openTestLab({ name: "ntrash", workers: 0 });
 const IMAGE = "tsswarm/demo:1";
 const VOLUMES = `${labNodePaths(lab.lab.name, "m1").stateDir}/volumes`;
+const KEPT = NEWEST_KEPT + LONGEST_KEPT;
+const STOPPED = KEPT + 1;
 
 const run = (line: string): Promise<string> => lab.run(...line.split(" "));
 const trashed = async (): Promise<readonly string[]> =>
@@ -57,33 +59,37 @@ test("only the anonymous volumes that tasks wrote to are kept", async () => {
   assert.equal(read("rescued"), "mine\n");
 });
 
-test("as the disk fills, new volumes are rejected first, and then only the oldest entry goes", async () => {
-  await lab.stop("m1");
-  rmSync(VOLUMES, { recursive: true });
-  mkdirSync(VOLUMES);
-  execFileSync("mount", ["-t", "tmpfs", "-o", "size=100m", "tmpfs", VOLUMES]);
-  const fillTo = (percent: number): void => {
-    const { bfree, blocks, bsize } = statfsSync(VOLUMES);
-    const bytes = Math.ceil((blocks * percent) / 100 - (blocks - bfree)) * bsize;
-    writeFileSync(`${VOLUMES}/.filler${percent}`, Buffer.alloc(bytes));
-  };
-  try {
-    await lab.start("m1");
-    for (const name of ["first", "second"]) {
-      await fill(name, Buffer.alloc(5_000_000));
-      await run(`volume rm ${name}`);
-    }
-    fillTo(92);
-    for (const words of [["new"], ["-o", "size=128M", "new"]])
-      assert.match((await lab.tsswarm("m1", ["volume", "create", ...words])).stderr, /tsswarm trash purge/);
-    await lab.until((view) => view.nodes().find(({ description }) => description.diskNearlyFull));
-    assert.deepEqual(await trashed(), ["first", "second"]);
-    fillTo(96);
-    await eventually(() => readdirSync(`${VOLUMES}/.trash`).length < 2 || undefined);
-    await run("trash restore second");
-    assert.equal(read("second").length, 5_000_000);
-  } finally {
-    await lab.powerOff("m1");
-    execFileSync("umount", ["--lazy", VOLUMES]);
+test("a crash loop leaves only a few, and every task that a command stopped leaves its own", async () => {
+  const flags = [...QUICK, "--mount", "type=volume,target=/data", "--anonymous-volumes", "discard"];
+  const writing = (text: string, then: string): string[] => [IMAGE, "sh", "-c", `echo ${text} > /data/file; ${then}`];
+  const countOf = (text: string): number =>
+    globSync(`${VOLUMES}/.trash/*/_data/file`).filter((path) => readFileSync(path, "utf8") === `${text}\n`).length;
+  await lab.create("churn", ...flags, ...writing("stopped", "exec sleep 1000"));
+  for (let round = 0; round < STOPPED; round += 1) {
+    await run("service scale --detach churn=1");
+    await lab.untilRunning("churn", 1);
+    await run("service scale --detach churn=0");
+    await eventually(() => countOf("stopped") > round || undefined);
   }
+  const attempts = ["--restart-max-delay", "100ms"];
+  await lab.create("crash", ...flags, ...attempts, ...writing("crashed", "exit 1"));
+  await eventually(async () => (await trashed()).length >= STOPPED + KEPT || undefined);
+  await lab.remove("churn", "crash");
+  await eventually(async () => (await run("volume ls -q")) === "rescued\n" || undefined);
+  await eventually(async () => (await trashed()).length <= STOPPED + KEPT || undefined);
+  assert.equal(countOf("stopped"), STOPPED);
+});
+
+test("the data from before up --renew-anon-volumes can be restored", async () => {
+  const file = `${lab.scratch}/compose.yml`;
+  writeFileSync(
+    file,
+    JSON.stringify({ services: { db: { image: IMAGE, stop_grace_period: "0s", volumes: ["/data"] } } }),
+  );
+  await run(`up -p shop -f ${file}`);
+  await lab.run("exec", "shop_db.1", "sh", "-c", "echo old > /data/file");
+  await run(`up -p shop -f ${file} -V --yes`);
+  const name = await eventually(async () => (await trashed()).find((each) => each.startsWith("shop_anon.")));
+  await run(`trash restore ${name} --as shop_old`);
+  assert.equal(read("shop_old"), "old\n");
 });

@@ -1,4 +1,4 @@
-// The handler of the job that ends a deployment's change to a directory or a bound file.
+// The handler of the job that ends a deployment's change to a directory, a bound file or an anonymous volume.
 
 import { defined } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -7,6 +7,7 @@ import { FILE_LABEL } from "../../../proto/model/volume/bound-file.ts";
 import { DIRECTORY_LABEL, changedAtOf } from "../../../proto/model/volume/directory.ts";
 import { settleBoundFile } from "../bound-file.ts";
 import type { LocalVolumes } from "../local.ts";
+import { settleRenewal } from "../renew.ts";
 import { trashBoundFile } from "../trash/files.ts";
 import type { JobHandler } from "../types.ts";
 import { undoChange } from "./undo.ts";
@@ -19,8 +20,15 @@ const UNMANAGED_WAIT_MS = 30_000;
 export function settleHandler({ clock, volumes }: Readonly<{ clock: Clock; volumes: LocalVolumes }>): JobHandler {
   return {
     async run({ job: { volume: name, work }, signal }) {
-      const { change, undo } = defined(work?.$case === "settle" ? work.value : undefined, "the change to settle");
-      if (change === undefined || volumes.optionsOf(name) === undefined) return {};
+      const { change, renewalId, undo } = defined(work?.$case === "settle" ? work.value : undefined, "what to settle");
+      if (volumes.optionsOf(name) === undefined) return {};
+      if (renewalId !== undefined)
+        await volumes.withDirectory(
+          name,
+          ({ catalog }) => settleRenewal(catalog, catalog.find(name), renewalId),
+          signal,
+        );
+      if (change === undefined) return {};
       let limitMs: number | undefined;
       /** A container registers before it waits for the lock, so it is either seen here or starts after the undo. */
       const mayUndo = ({ catalog }: Directory): boolean => {

@@ -39,7 +39,7 @@ export function renewalLosses(view: ReadTx, { deploymentId, steps }: Draft): rea
     if (service?.task?.volumeRenewal !== deploymentId) return [];
     const paths = renewablePaths(view, normalizeServiceSpec(service)).join(", ");
     const isFinal = liveServiceNamed(view, name) === undefined ? ", even if the deploy fails" : "";
-    return `service ${name}: the data in ${paths} is deleted and starts again from the image${isFinal}`;
+    return `service ${name}: the data in ${paths} goes to the trash and starts again from the image${isFinal}`;
   });
 }
 

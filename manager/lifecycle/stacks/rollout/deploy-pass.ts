@@ -18,7 +18,7 @@ import type { NodeReports } from "../unreachable.ts";
 import { settleProject } from "../project/record.ts";
 import { settleVariables } from "../variables/record.ts";
 import { postponeDeadline } from "./slow-starts.ts";
-import { removeSettled, settleFiles } from "./settle-files.ts";
+import { removeSettled, settleFiles, settleRenewals } from "./settle-files.ts";
 import { settleProtection } from "../protection.ts";
 import { awaitsSnapshots } from "./snapshot-first.ts";
 import { snapshottedStack } from "../data/snapshots.ts";
@@ -116,6 +116,7 @@ function advance(turn: Turn, reach: ReachCheck): UnixMs | null {
   if (deployment.state === DeploymentState.DEPLOYING) deploy(turn, reach);
   else if (deployment.state === DeploymentState.REMOVING) {
     settleFiles(turn, { undo: false });
+    settleRenewals(turn);
     completeRestore(turn);
     advanceRemoval(turn);
   } else if (rewind?.phase === RewindPhase.RESTORING) abortRewind(turn, rewind);

@@ -1,13 +1,15 @@
-// The jobs that end a deployment's changes to files: a rollback undoes them, and a success deletes what `--replace`
-// displaced. A job outlasts its deployment, so that a node that was down still runs it.
+// The jobs that end a deployment's changes to files: a rollback undoes them, and a success moves what `--replace`
+// or `--renew-anon-volumes` displaced to the trash. A job outlasts its deployment, so that a node that was down still runs it.
 
 import { compose, quoted } from "../../../../proto/model/note.ts";
 import { StepState, hasEnded } from "../../../../proto/model/service/stack.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
+import { lacksTrash } from "../../../mechanisms/trash/nodes.ts";
 import { currentCopies } from "../../../mechanisms/volumes/backups/source.ts";
 import { createJob, hasFailed, isFinished } from "../../../mechanisms/volumes/jobs.ts";
+import { renewableCopies } from "../../../mechanisms/volumes/renewal.ts";
 import { type Sent, isSameChange, sentBy, settledBy } from "../../../mechanisms/volumes/sent-files.ts";
-import { isOnDownNode } from "../../../persistence/store/lookups.ts";
+import { isOnDownNode, liveService } from "../../../persistence/store/lookups.ts";
 import { type Turn, updateStep, write } from "./turn.ts";
 
 /** Returns the jobs, which it creates for the copies that have none. */
@@ -27,6 +29,24 @@ export function settleFiles(turn: Turn, { undo }: { readonly undo: boolean }): r
       write(turn, () => createJob(tx, { id: newId(), ownerId: ownerOf(stack), volume: sent.volume, nodeId, work }));
     }
   return changes.flatMap(jobsFor);
+}
+
+/** Call it once the deployment can no longer be rolled back. */
+export function settleRenewals(turn: Turn): void {
+  const { deployment, newId, tx } = turn;
+  const { id: renewalId, stack } = deployment;
+  const mounts = turn.steps().flatMap(({ objectId }) => {
+    const task = liveService(tx, objectId)?.spec.task;
+    return task?.volumeRenewal === renewalId ? task.container.mounts : [];
+  });
+  const work = { $case: "settle", value: { stack, change: undefined, undo: false, renewalId } } as const;
+  for (const { name: volume, nodeId } of renewableCopies(tx, mounts)) {
+    const hasJob = tx.volumeJobs
+      .byVolume(volume)
+      .some((job) => job.nodeId === nodeId && job.work?.$case === "settle" && job.work.value.renewalId === renewalId);
+    if (hasJob || tx.nodes.get(nodeId) === undefined || lacksTrash(tx, nodeId)) continue;
+    write(turn, () => createJob(tx, { id: newId(), ownerId: ownerOf(stack), volume, nodeId, work }));
+  }
 }
 
 /** Whether the rollback need not wait for its jobs any longer. It fails the steps whose files could not be restored. */

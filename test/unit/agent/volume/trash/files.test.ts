@@ -79,7 +79,7 @@ test("so do the replaced files of a directory, under another name unless they ar
   assert.equal(readFileSync(file, "utf8"), "seed");
 });
 
-test("a renewal keeps the data for a rollback, until the next one moves it to the trash", async (t) => {
+test("a renewal keeps the data for a rollback, until the next one or the end of its deploy moves it to the trash", async (t) => {
   const node = await TrashNode.start(t);
   await node.fill("site", "first");
   const renew = (id: string): Promise<unknown> =>
@@ -95,6 +95,13 @@ test("a renewal keeps the data for a rollback, until the next one moves it to th
   await renew("1");
   node.write("site", "second");
   await renew("2");
+  const end = (renewalId: string) => node.job({ volume: "site", work: { $case: "settle", value: { renewalId } } });
+  await end("1");
+  assert.deepEqual(node.trash(), ["site replaced first"]);
+  for (const _ of [1, 2]) await end("2");
+  assert.deepEqual(node.trash(), ["site replaced first", "site replaced second"]);
+  node.write("site", "third");
+  await renew("3");
   await node.volumes.remove("site", signal);
-  assert.deepEqual(node.trash(), ["site replaced first", "site removed"]);
+  assert.deepEqual(node.trash().slice(2), ["site removed"]);
 });

@@ -42,7 +42,7 @@ test("it asks, replaces only the tasks with anonymous volumes, and a later up ch
   const before = project.cluster.running();
   const refused = await project.tryUp("-V");
   assert.notEqual(refused.code, 0);
-  assert.match(refused.err + refused.out, /shop_web: the data in \/app\/node_modules is deleted.*--yes/s);
+  assert.match(refused.err + refused.out, /shop_web: the data in \/app\/node_modules goes to the trash.*--yes/s);
   assert.deepEqual(project.cluster.running(), before);
 
   await project.up("--renew-anon-volumes", "--yes");
@@ -73,13 +73,35 @@ test("a failed deploy returns to the earlier renewal, and a later service rollba
   assert.equal(project.cluster.service("shop_web").spec.task.volumeRenewal, id);
 });
 
+test("only a deploy that succeeds has each node move the old data to the trash", async (t) => {
+  const project = await globalProject(t);
+  const { cluster } = project;
+  const settled: string[] = [];
+  const unsubscribe = cluster.fake.store.subscribe(({ events }) => {
+    for (const { action, kind, object } of events)
+      if (kind === "volumeJob" && action === "create" && object.work?.$case === "settle")
+        settled.push(`${object.nodeId} ${object.work.value.renewalId}`);
+  });
+  t.after(unsubscribe);
+  const web = { volumes: SERVICES.web, deploy: { mode: "global" } };
+  project.edit({ web, plain: { image: "sick:2", depends_on: ["web"] } });
+  assert.equal((await project.tryUp("-V", "-y")).code, 1);
+  assert.equal(settled.length, 0);
+  project.edit({ web });
+  await project.up("-V", "-y");
+  assert.deepEqual(
+    settled.sort(),
+    NODES.map((node) => `${node} ${cluster.deployment.id}`),
+  );
+});
+
 test("after down, it asks for the volumes that were left", async (t) => {
   const project = new BoundProject(t, SERVICES);
   await project.up();
   await project.down();
   const { code, err, out } = await project.tryUp("-V");
   assert.notEqual(code, 0);
-  assert.match(err + out, /node_modules is deleted .* even if the deploy fails/);
+  assert.match(err + out, /node_modules goes to the trash .* even if the deploy fails/);
 });
 
 test("after a deploy that was not rolled back, later failures keep its renewal", async (t) => {
