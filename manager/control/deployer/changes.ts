@@ -19,6 +19,7 @@ import { type Rules, type Scope, applyRules } from "./rules.ts";
 import { type SpecChange, isReduction } from "./service-change.ts";
 import { SERVICE_RULES, TASK_RULES } from "./service-rules.ts";
 import { checkActions } from "./templates.ts";
+import { checkDisplacedData } from "./trash-rules.ts";
 
 /** Undefined means that the object does not exist. */
 export interface Change<T> {
@@ -42,6 +43,7 @@ export function checkService(review: Review, change: SpecChange, planned: ReadTx
     if (stack === undefined || spec === undefined) return;
     checkDockerForm(review, spec);
     if (isReduction(change)) return;
+    checkDisplacedData(review.view, { before, spec });
     applyRules(SERVICE_RULES, spec, { review, stack, planned, spec, before: before ?? source });
     checkLimitSettings(review, spec.task);
     try {

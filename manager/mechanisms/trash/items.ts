@@ -1,6 +1,6 @@
 // Reads and creates the records of the trash.
 
-import { exhausted } from "../../../proto/base/errors.ts";
+import { type SwarmError, exhausted } from "../../../proto/base/errors.ts";
 import { type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { TrashItem } from "../../../proto/gen/trash.ts";
 import {
@@ -57,8 +57,17 @@ export function addToTrash(tx: WriteTx, item: Pick<TrashItem, "content" | "id" |
 export function checkTrashRoom(view: ReadTx, stack: string): void {
   const isStackFull = stack !== "" && view.trashItems.byStack(stack).length >= ITEMS_MAX.stack;
   if (!isStackFull && view.trashItems.count() < ITEMS_MAX.cluster) return;
-  const held = isStackFull ? `${ITEMS_MAX.stack} items of stack ${stack}` : `${ITEMS_MAX.cluster} items`;
-  throw exhausted(
+  throw trashFull(isStackFull ? `${ITEMS_MAX.stack} items of stack ${stack}` : `${ITEMS_MAX.cluster} items`);
+}
+
+/** For a request that may make nodes add volumes. Other items do not count, so that they cannot block a deploy. */
+export function checkVolumeRoom(view: ReadTx, stack: string): void {
+  if (view.trashItems.byStack(stack).filter(isVolumeItem).length >= ITEMS_MAX.stack)
+    throw trashFull(`${ITEMS_MAX.stack} volumes of stack ${stack}`);
+}
+
+function trashFull(held: string): SwarmError {
+  return exhausted(
     `the trash is full, with ${held}: wait until some expire, or have an admin run "tsswarm trash purge"`,
   );
 }

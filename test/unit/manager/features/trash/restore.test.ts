@@ -11,15 +11,17 @@ import { StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { RestoreTrashRequest } from "../../../../../proto/gen/trash-control.ts";
 import { Remover_Role as Role } from "../../../../../proto/gen/trashed-volumes.ts";
 import { normalizeCluster } from "../../../../../proto/model/objects.ts";
+import { DIRECTORY_LABEL } from "../../../../../proto/model/volume/directory.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { local } from "../../../../support/clusters/volume-cluster.ts";
 import { reportTrash, trashEntry, trashOf } from "../../../../support/manager/trash-reports.ts";
 import { putCopy } from "../../../../support/manager/volume-state.ts";
 import { runCommand } from "../../../../support/cli/run-command.ts";
-import { Bench, assertDenied, service } from "../../control/users/deployer/support/bench.ts";
+import { Bench, SHOP, assertDenied, replicas, service } from "../../control/users/deployer/support/bench.ts";
 
 const GIB = 2 ** 30;
+const SEED = { subpath: "files", digest: `sha256:${"a".repeat(64)}`, files: { path: "./files", stack: "shop" } };
 
 /** Returns each restore as "VOLUME NODE ENTRY". */
 async function restore(bench: Bench, request: Partial<RestoreTrashRequest>, as = bench.control): Promise<string[]> {
@@ -94,6 +96,45 @@ test("a deployer neither removes nor overwrites data on a node without a trash",
   bench.fake.changeNode("n1", (node) => ({ ...node, description: { ...node.description, engineVersion: "0.4.0" } }));
   await assert.rejects(bench.ci.removeStackVolume({ name: "shop_data", stack: "" }, LOCAL), /host-n1 has no trash/);
   assert.equal(bench.fake.view.volumeJobs.count(), 0);
+});
+
+test("nor do they renew an anonymous volume or replace files there", async () => {
+  const bench = await Bench.open();
+  const { fake } = bench;
+  const seeded = { volumeSeed: SEED, volumeLabels: { ...SHOP, [DIRECTORY_LABEL]: "./files" } };
+  const stackWith = (more: object, files: object = {}): StackSpec => {
+    const mounts = [
+      local("shop_anon.web.cache", { target: "/cache", volumeLabels: SHOP }),
+      local("shop_files", { target: "/files", ...seeded, ...files }),
+    ];
+    return StackSpec.fromPartial({ name: "shop", services: [{ spec: service({ mounts }), ...more }] });
+  };
+  await bench.deploy(stackWith({}));
+  for (const name of ["shop_anon.web.cache", "shop_files"]) {
+    const [{ nodeId } = assert.fail(name)] = fake.view.volumes.byName(name);
+    await putCopy(fake.store, `${nodeId}.${name}`, { stack: "shop" });
+    fake.changeNode(nodeId, (node) => ({ ...node, description: { ...node.description, engineVersion: "0.4.0" } }));
+  }
+  const { version } = fake.view;
+  await assert.rejects(bench.submit(stackWith({ renewsVolumes: true })), /no trash, .* volume shop_anon\.web\.cache /);
+  const replacing = stackWith({}, { filesChange: { atMs: fake.nowMs, replaces: true } });
+  await assert.rejects(bench.submit(replacing), /no trash, .* volume shop_files /);
+  assert.equal(fake.view.version, version);
+  await bench.submit(stackWith({}, { filesChange: { atMs: fake.nowMs } }));
+});
+
+test("a deployer whose stack has filled the trash with volumes can only scale down", async () => {
+  const bench = await Bench.open();
+  await bench.create(service({}, {}, replicas(2)));
+  for (let from = 0; from < 1_000; from += 100) {
+    const page = Array.from({ length: 100 }, (_, index) => trashEntry(from + index + 1, "shop_anonymous"));
+    reportTrash(bench.fake, "n1", page, { after: trashEntry(from, "").id });
+  }
+  await assert.rejects(
+    bench.update(service({ env: ["A=1"] }, {}, replicas(2))),
+    /full, with 1000 volumes of stack shop/,
+  );
+  await bench.update(service());
 });
 
 for (const [origin, skipsTrash] of Object.entries({ created: true, forced: undefined, restored: undefined }))
