@@ -337,6 +337,8 @@ export const FEATURES: readonly Feature[] = [
     ],
     otherwise: "store",
   },
+  // An older manager drops it, and a later leader derives it again from the node's tasks and volumes.
+  { level: 5, what: "a deployer's use of a disk", fields: ["Node.usedByDeployer?"], otherwise: "store" },
   // An older manager drops it, and then limits the task's start as it always did.
   { level: 5, what: "a task's exclusive data", fields: ["Task.hasExclusiveData?"], otherwise: "store" },
   { level: 5, what: "--renew-anon-volumes", fields: ["TaskSpec.volumeRenewal?"], otherwise: "refuse", onNodes: true },

@@ -109,7 +109,8 @@ export function admitImages(
       const name = familiarReference({ ...reference, tag: undefined, digest });
       const { excludeManagers } = user.spec.limits;
       const nodeRefs = excludeManagers ? workersAmong(deps.store.view(), user, request.nodeRefs) : request.nodeRefs;
-      if (!excludeManagers || nodeRefs.length > 0) yield* sendImage(deps, { ...request, name, nodeRefs }, context);
+      if (!excludeManagers || nodeRefs.length > 0)
+        yield* sendImage({ ...deps, isForDeployer: true }, { ...request, name, nodeRefs }, context);
     },
   };
 }

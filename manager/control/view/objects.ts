@@ -117,6 +117,7 @@ export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(
     readPaths: () => undefined,
     pathMounts: () => [],
     trashPressure: omitted,
+    usedByDeployer: omitted,
     drainStart: maskOf<DrainStart>()(["author", "startedAtMs", "earlierAvailability"], {}),
     roleChangeStart: maskOf<RoleChangeStart>()(["author", "startedAtMs", "role"], {}),
     description: nodeDescription,

@@ -41,7 +41,7 @@ export function commitEvents(commit: HistoricalCommit): ClusterEvent[] {
   }
   for (const change of changes) {
     if (change.kind === "cluster") drafts.push(...maintenanceEvents(change));
-    if (isMaintenanceProgress(change)) continue;
+    if (isMaintenanceProgress(change) || isDeployerMark(change)) continue;
     if (isHidden(change) || isJobProgress(change) || isDiskRefresh(change) || isCountdown(change)) continue;
     const draft = draftOf(change, find);
     const stack = owningStack(view, { $case: change.kind, value: change.object } as never);
@@ -71,6 +71,11 @@ function isJobProgress({ action, kind, object, old }: StoreEvent): boolean {
 function isMaintenanceProgress(change: StoreEvent): boolean {
   const fields = change.kind === "cluster" && change.old !== undefined ? changedFields(change, "all") : [];
   return fields.length > 0 && fields.every((field) => field.startsWith("maintenance."));
+}
+
+function isDeployerMark({ kind, object, old }: StoreEvent): boolean {
+  if (kind !== "node" || old === undefined || old.usedByDeployer === object.usedByDeployer) return false;
+  return equalValues({ ...object, usedByDeployer: true, meta: old.meta }, { ...old, usedByDeployer: true });
 }
 
 function isCountdown({ action, kind, object, old }: StoreEvent): boolean {

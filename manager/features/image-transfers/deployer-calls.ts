@@ -9,6 +9,7 @@ import type { Caller } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { findNode } from "../../lifecycle/nodes/nodes.ts";
 import type { SharingCall } from "../../mechanisms/dispatcher/images/sources.ts";
+import { recordDeployerUse } from "../../mechanisms/trash/deployer-disks.ts";
 import { BuildReservations } from "../../lifecycle/users/images/build-reservations.ts";
 import { trustsRegistry } from "../../lifecycle/users/images/rights.ts";
 import { type TransferDeps, awaitReports, transferImage } from "./transfer.ts";
@@ -36,9 +37,15 @@ export function deployerImageHandlers(deps: TransferDeps): DeployerImageHandlers
   };
   return {
     trustsRegistry: (request) => Promise.resolve({ trusted: trustsRegistry(store.view(), request) }),
-    leaseBuildSlot: (request, { caller }) => {
+    leaseBuildSlot: async (request, { caller }) => {
       requireManager(caller);
-      return Promise.resolve({ granted: reservations.update(request) });
+      // The managers fetch a deployer's builds from each other.
+      const managers = store
+        .view()
+        .nodes.all()
+        .filter(({ role }) => role === NodeRole.MANAGER);
+      await recordDeployerUse(store, managers);
+      return { granted: reservations.update(request) };
     },
     listTags: async ({ tag: name }, { caller, signal }) => {
       const callerId = requireManager(caller);

@@ -3,6 +3,7 @@
 // Nothing is stored: each leader derives the missing copies from the services and the nodes' reports.
 
 import { Backoff } from "../../../proto/base/backoff.ts";
+import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
@@ -15,6 +16,7 @@ import { type ScarceImage, standbyImages } from "./standby-images.ts";
 import { REPORTS_MS, type TransferDeps, haveAllReported, transferImage } from "./transfer.ts";
 import { imageNeeds } from "../../persistence/store/image-needs.ts";
 import { WorkerLoop } from "../../persistence/store/worker-loop.ts";
+import { hasDeployer, recordDeployerUse } from "../../mechanisms/trash/deployer-disks.ts";
 import { isLease } from "../../mechanisms/volumes/failover/leases.ts";
 
 export interface ImageCopierOptions extends TransferDeps {
@@ -117,7 +119,7 @@ export class ImageCopier {
     const serves = (node: NormalizedNode): boolean => sources.addressOf(node) !== undefined;
     const ready = view.nodes.all().filter((node) => node.status.state === NodeStatus_State.READY && serves(node));
     const managers = ready.filter(({ role }) => role === NodeRole.MANAGER);
-    for (const { container } of imageNeeds(view, services)) {
+    for (const { container, stack } of imageNeeds(view, services)) {
       const digest = imageDigestOf(container);
       if (digest === undefined || scarce.has(digest) || !sources.locations.isUnpublished(container)) continue;
       const holders = sources.locations.readyNodesWith(digest, "whole").filter(serves);
@@ -128,7 +130,7 @@ export class ImageCopier {
       );
       const repository = repositoryOfImage(container.image);
       if (repository !== undefined && targets.length > 0)
-        scarce.set(digest, { digest, repository, holder, targets, isReplica: true });
+        scarce.set(digest, { digest, repository, holder, targets, isReplica: true, stack });
     }
     for (const image of standbyImages(view, sources.locations))
       if (!scarce.has(image.digest)) scarce.set(image.digest, image);
@@ -156,11 +158,18 @@ export class ImageCopier {
   }
 
   async #copy(
-    { digest, isReplica, repository }: ScarceImage,
+    { digest, isReplica, repository, stack }: ScarceImage,
     node: NormalizedNode,
     signal: AbortSignal,
   ): Promise<void> {
-    const { logger } = this.#options;
+    const { logger, store } = this.#options;
+    try {
+      if (hasDeployer(store.view().users.all(), stack)) await recordDeployerUse(store, [node]);
+    } catch (error) {
+      if (!isSwarmError(error)) throw error;
+      logger.warn("failed to record a deployer's image; retrying", { error: errorText(error) });
+      return;
+    }
     // A reference by digest does not move any tag on the node.
     const image = { digest, name: `${repository}@${digest}`, isReplica };
     const error = await transferImage(this.#options, { image, node }, signal);

@@ -15,6 +15,7 @@ import { emptyInput, type TaskStreams } from "../../mechanisms/calls/query-nodes
 import type { ImageLocations } from "../../mechanisms/dispatcher/images/locations.ts";
 import { type Transfer, buildTransfers } from "./build-targets.ts";
 import { findNode } from "../../lifecycle/nodes/nodes.ts";
+import { recordDeployerUse } from "../../mechanisms/trash/deployer-disks.ts";
 import { fieldError } from "../../mechanisms/validation/fields.ts";
 
 export interface SendImageDeps {
@@ -23,6 +24,7 @@ export interface SendImageDeps {
   /** Absent if image sharing between nodes is disabled. */
   readonly imageRights?: ImageGrants;
   readonly managerTags?: () => readonly { readonly tag: InventoryTag }[];
+  readonly isForDeployer?: boolean;
 }
 
 /** Authorizes nodes to fetch images that none of their tasks use. */
@@ -62,6 +64,8 @@ export async function* sendImage(
     forStack === undefined
       ? nodes.map((node) => ({ node, image }))
       : buildTransfers(view, deps.imageRights?.locations, { image, nodes, stack: forStack });
+  const receivers = transfers.flatMap((each) => (each.image.removal === undefined ? each.node : []));
+  if (deps.isForDeployer === true) await recordDeployerUse(deps.store, receivers);
   const merge = new MergedStream<SendImageMessage>();
   const rest = transfers.values();
   const lane = async function* (): AsyncGenerator<SendImageMessage, void, undefined> {

@@ -19,6 +19,8 @@ export interface ScarceImage {
   readonly targets: readonly NormalizedNode[];
   /** As in ImageOpen. */
   readonly isReplica: boolean;
+  /** Set if the image may be the only thing of this stack on the target. */
+  readonly stack?: string | undefined;
 }
 
 /** Project files are left out, because every manager has them. */

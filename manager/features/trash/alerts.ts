@@ -47,9 +47,10 @@ function outlookOf(view: ReadTx, id: string): readonly string[] {
   if (items.length === 0) return [];
   const size = printDecimalBytes(sum(items.map(({ content }) => content.value.sizeBytes ?? 0)));
   const names = expendableOn(view, id).map(({ name }) => name);
+  const why = view.nodes.get(id)?.usedByDeployer === true ? " from a disk that deployers have used" : "";
   const outlook =
     names.length === 0
-      ? "none may go early, so services will run out of space"
+      ? `none may go early${why}, so services will run out of space`
       : `${shortList(names, NAMES_MAX)} will go early if the disk fills further`;
   return [
     `its trash holds ${count(items.length, "volume")} (${size}), and ${outlook}: free space, or run "tsswarm trash purge"`,

@@ -6,6 +6,7 @@ import { paged } from "../../mechanisms/calls/handlers.ts";
 import type { FeatureHandlers, PassBasics, Worker } from "../../mechanisms/registration/feature.ts";
 import type { StagedPasses } from "../../mechanisms/registration/stages.ts";
 import { type AuditDeps, auditPurges } from "./audit.ts";
+import { DeployerDiskPass } from "./deployer-pass.ts";
 import { TrashPeriodPass } from "./period-pass.ts";
 import { VolumePurgePass } from "./purge-pass.ts";
 import { purgeTrash } from "./purge.ts";
@@ -14,7 +15,7 @@ import { describeRow, rowsMatching, rowsOf } from "./rows.ts";
 import type { TrashDeps } from "./types.ts";
 
 export function passes({ newId }: PassBasics): StagedPasses {
-  return { cleanup: [new VolumePurgePass(newId)], "trash period": [new TrashPeriodPass()] };
+  return { cleanup: [new DeployerDiskPass(), new VolumePurgePass(newId)], "trash period": [new TrashPeriodPass()] };
 }
 
 export function workers(deps: AuditDeps): readonly Worker[] {

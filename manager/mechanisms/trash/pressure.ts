@@ -1,11 +1,10 @@
 // Purges volumes before their time when their node is about to run out of disk space, oldest first and only after the
-// alert. Invariant: nothing that a deployer does purges a volume that has no other copy and no recent backup.
+// alert. Invariant: nothing that a deployer does purges data that only the trash has.
 
 import { sum } from "../../../proto/base/arrays.ts";
 import { shortList } from "../../../proto/base/text.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { Remover_Role as Role, TrashPressure } from "../../../proto/gen/trashed-volumes.ts";
-import { UserRole } from "../../../proto/gen/users.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 import { type VolumeItem, isVolumeItem, newestFirst, restoreFrom } from "./items.ts";
@@ -15,8 +14,6 @@ const NOTICE_MS = 5_000;
 /** For one report. The node reports again while it lacks space. */
 const PURGES_MAX = 50;
 const NAMES_MAX = 5;
-/** A daily schedule, and the time that a backup takes. */
-const BACKUP_AGE_MS_MAX = 26 * 3_600_000;
 
 /** `excessBytes` is the space that the node must free, or 0. */
 export function relievePressure(tx: WriteTx, nodeId: string, excessBytes: number): void {
@@ -38,35 +35,17 @@ export function relievePressure(tx: WriteTx, nodeId: string, excessBytes: number
 }
 
 /**
- * The items that may go early, in that order. A deployer can fill the disk of any node, with images and builds if not
- * with tasks. So while the cluster has one, a volume goes only if its home or a recent backup remains. The writes since
- * that backup go with it.
+ * The items that may go early, in that order. If a deployer removed one, or may be the one who fills the disk, it goes
+ * only if its home remains. A backup is no such copy, because it lacks the later writes.
  */
 export function expendableOn(view: ReadTx, nodeId: string): readonly VolumeItem[] {
-  const hasDeployers = view.users.all().some(({ spec }) => spec.role === UserRole.DEPLOYER);
+  const isShared = view.nodes.get(nodeId)?.usedByDeployer === true;
   const items = view.trashItems.byNode(nodeId).filter(isVolumeItem);
-  const isGuarded = ({ content }: VolumeItem): boolean => hasDeployers || content.value.remover?.isDeployer === true;
+  const isGuarded = ({ content }: VolumeItem): boolean => isShared || content.value.remover?.isDeployer === true;
   return newestFirst(items)
     .toReversed()
     .filter((item) => !item.isPurging && item.content.value.sizeBytes !== 0 && restoreFrom(view, item) === undefined)
-    .filter((item) => !isGuarded(item) || hasHomeElsewhere(view, item) || isBackedUp(view, item));
-}
-
-/** Whether its last day has a backup that is not in the trash itself. A backup has only one of several current copies. */
-function isBackedUp(view: ReadTx, item: VolumeItem): boolean {
-  const { content, name, removedAtMs } = item;
-  const fromMs = Math.max(content.value.createdAtMs, removedAtMs - BACKUP_AGE_MS_MAX);
-  const isCurrent = (each: VolumeItem): boolean => (each.content.value.remover?.role ?? Role.CURRENT) === Role.CURRENT;
-  const hasRival = view.trashItems
-    .byName(name)
-    .filter(isVolumeItem)
-    .some((other) => other.id !== item.id && isCurrent(other) && other.removedAtMs >= fromMs);
-  if (!isCurrent(item) || hasRival || view.volumes.byName(name).some(({ meta }) => meta.createdAtMs < removedAtMs))
-    return false;
-  return view.backupStates
-    .byVolume(name)
-    .filter(({ destinationId, sizeBytes }) => sizeBytes > 0 && view.backupDestinations.get(destinationId) !== undefined)
-    .some(({ succeededAtMs }) => succeededAtMs >= fromMs && succeededAtMs <= removedAtMs);
+    .filter((item) => !isGuarded(item) || hasHomeElsewhere(view, item));
 }
 
 /** Whether it is a replica whose home is in the trash of another node that is up. */

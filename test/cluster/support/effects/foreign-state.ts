@@ -16,7 +16,7 @@ type Stored = Readonly<Partial<Record<string, string>>> & { readonly spec?: { re
 const NAME_FIELDS = ["serviceName", "name", "volume", "stack", "host", "objectName"];
 /** The fields of shared objects that record anyone's activity. */
 const ACTIVITY: Readonly<Record<string, readonly string[]>> = {
-  node: ["meta", "host", "imageTags", "ingressAddresses"],
+  node: ["meta", "host", "imageTags", "ingressAddresses", "usedByDeployer"],
   cluster: ["meta", "needsLevel"],
   backupDestination: ["meta", "needsPrune", "prunedAtMs"],
 };

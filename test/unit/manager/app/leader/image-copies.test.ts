@@ -14,13 +14,20 @@ import { neededAmong } from "../../../../../manager/persistence/store/image-need
 import type { Store } from "../../../../../manager/persistence/store/store.ts";
 import { silentLogger } from "../../../../../proto/base/log.ts";
 import { systemRandom } from "../../../../../proto/base/random.ts";
-import { type InventoryImage, InventoryTag, TellImagesRequest } from "../../../../../proto/gen/blobs.ts";
+import {
+  BuildSlotRequest,
+  type InventoryImage,
+  InventoryTag,
+  TellImagesRequest,
+} from "../../../../../proto/gen/blobs.ts";
 import { UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
 import { NodeStatus, NodeStatus_State } from "../../../../../proto/gen/objects.ts";
 import { Mount, Mount_Type, NodeRole, NodeSpec } from "../../../../../proto/gen/specs.ts";
 import { Deployment } from "../../../../../proto/gen/stacks.ts";
 import { VolumeCopy } from "../../../../../proto/gen/volumes.ts";
-import { DeploymentState, withMeta } from "../../../../../proto/model/service/stack.ts";
+import { User, UserRole } from "../../../../../proto/gen/users.ts";
+import { normalizeUser } from "../../../../../proto/model/users/user.ts";
+import { DeploymentState, STACK_LABEL, withMeta } from "../../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../../proto/rpc/caller.ts";
 import { FILES_REPOSITORY } from "../../../../../proto/model/image/project-files.ts";
@@ -177,6 +184,31 @@ test("an image is copied when its service changes between unrelated services", a
   const specs = [webSpec(), webSpec({ imageDigest: NEW }), webSpec()];
   await Promise.all(specs.map((spec, at) => addService(leader.store, `s${at}`, { spec: { ...spec, name: `s${at}` } })));
   assert.deepEqual(await leader.sentWithin(30), ["m2"]);
+});
+
+test("a deployer's builds, pushes and their copies mark the disks that they reach, and an admin's do not", async (t) => {
+  const leader = new Leader(t);
+  const { deps, store } = leader;
+  const marked = (): readonly string[] =>
+    store
+      .view()
+      .nodes.all()
+      .flatMap(({ id, usedByDeployer }) => (usedByDeployer === true ? id : []))
+      .sort();
+  await leader.join("m1", "w1");
+  await leader.report("m1", built(NEW));
+  const spec = { name: "ci", role: UserRole.DEPLOYER, stacks: ["shop"] };
+  await store.update((tx) => tx.users.create(normalizeUser(User.fromPartial({ id: "u1", spec }))));
+  await addService(store, "s1", { spec: { ...webSpec({ imageDigest: NEW }), labels: { [STACK_LABEL]: "shop" } } });
+  assert.deepEqual([await leader.sentWithin(30), marked()], [["w1"], ["w1"]]);
+  await leader.add("w2");
+  const push = { digest: NEW, name: "web", nodeRefs: ["w2"] };
+  await Array.fromAsync(sendImage(deps, push, as("m1")));
+  assert.deepEqual(marked(), ["w1"]);
+  await Array.fromAsync(sendImage({ ...deps, isForDeployer: true }, push, as("m1")));
+  assert.deepEqual(marked(), ["w1", "w2"]);
+  await deployerImageHandlers(deps).leaseBuildSlot(BuildSlotRequest.create({ limit: 1 }), as("m1"));
+  assert.deepEqual(marked(), ["m1", "w1", "w2"]);
 });
 
 test("a pinned image gets one more copy, on a manager first, and another when a holder goes down", async (t) => {

@@ -7,11 +7,12 @@ import { purgeTrash } from "../../../../../manager/features/trash/purge.ts";
 import { restartTrashPeriods } from "../../../../../manager/features/state-backup/restore-trash.ts";
 import { checkTrashRoom } from "../../../../../manager/mechanisms/trash/items.ts";
 import { expendableOn } from "../../../../../manager/mechanisms/trash/pressure.ts";
+import { createJob } from "../../../../../manager/mechanisms/volumes/jobs.ts";
 import { BackupDestination, BackupState } from "../../../../../proto/gen/backups.ts";
 import { withMeta } from "../../../../../proto/model/service/stack.ts";
 import { Remover_Role as Role } from "../../../../../proto/gen/trashed-volumes.ts";
 import { User, UserRole } from "../../../../../proto/gen/users.ts";
-import { VolumeJobStatus_State as State } from "../../../../../proto/gen/volume-jobs.ts";
+import { RestoreWork, VolumeJobStatus_State as State } from "../../../../../proto/gen/volume-jobs.ts";
 import { normalizeUser } from "../../../../../proto/model/users/user.ts";
 import { VolumeCluster } from "../../../../support/clusters/volume-cluster.ts";
 import { reportTrash, trashEntry, trashOf } from "../../../../support/manager/trash-reports.ts";
@@ -143,10 +144,9 @@ test("on a full disk the alert comes first, and then only as many of the oldest 
   assert.match(alertOf(cluster), /it has purged shop_one, shop_two early/);
 });
 
-test("while a deployer can fill the disk, only a replica whose home is within reach goes early", () => {
+test("on a disk that a deployer has used, only a replica whose home is within reach goes early", () => {
   const cluster = new VolumeCluster();
-  const user = normalizeUser(User.fromPartial({ id: "u1", spec: { name: "ci", role: UserRole.DEPLOYER } }));
-  cluster.commit((tx) => tx.users.create(user));
+  cluster.changeNode("a", (node) => ({ ...node, usedByDeployer: true }));
   const replica = (number: number, name: string) =>
     aged(number, name, { remover: { removalId: name, role: Role.REPLICA } });
   reportTrash(cluster, "b", [aged(1, "shop_safe", { remover: { removalId: "shop_safe" } })]);
@@ -161,30 +161,41 @@ test("while a deployer can fill the disk, only a replica whose home is within re
     trashOf(cluster).filter((line) => line.endsWith("purging")),
     ["a shop_safe purging"],
   );
-  assert.match(alertOf(cluster), /none may go early/);
+  assert.match(alertOf(cluster), /none may go early from a disk that deployers have used/);
 });
 
-test("a deployer's volume goes early only if a recent backup has that very data", () => {
+test("a backup lacks the last writes, so it lets nothing go that a deployer removed or could push out", () => {
   const cluster = new VolumeCluster();
-  cluster.nowMs += 10 * DAY_MINUTES * MINUTE_MS;
-  const ago = (minutes: number): number => cluster.nowMs - minutes * MINUTE_MS;
-  const backups = { shop_fresh: 60, shop_old: 2 * DAY_MINUTES, shop_next: 1, shop_earlier: 60, shop_twice: 60 };
   cluster.commit((tx) => {
-    tx.backupDestinations.create(
-      withMeta(BackupDestination.fromPartial({ id: "d1", name: "offsite", repository: {} })),
-    );
-    for (const [volume, minutes] of Object.entries(backups)) {
-      const state = { id: volume, volume, destinationId: "d1", sizeBytes: 1, succeededAtMs: ago(minutes) };
-      tx.backupStates.create(withMeta(BackupState.fromPartial(state)));
-    }
+    tx.backupDestinations.create(withMeta(BackupDestination.fromPartial({ id: "d1", name: "far", repository: {} })));
+    const state = { id: "b1", volume: "shop_data", destinationId: "d1", sizeBytes: 1, succeededAtMs: cluster.nowMs };
+    tx.backupStates.create(withMeta(BackupState.fromPartial(state)));
   });
-  const entries = [...Object.keys(backups), "shop_none"].map((name, index) =>
-    aged(index + 1, name, { remover: { isDeployer: true }, createdAtMs: name === "shop_earlier" ? ago(30) : 1 }),
-  );
-  reportTrash(cluster, "b", [aged(1, "shop_twice")]);
-  reportTrash(cluster, "a", entries);
-  assert.deepEqual(
-    expendableOn(cluster.view, "a").map(({ name }) => name),
-    ["shop_fresh"],
-  );
+  cluster.nowMs += 10 * MINUTE_MS;
+  reportTrash(cluster, "a", [aged(1, "shop_data", { remover: { isDeployer: true } })]);
+  assert.deepEqual(expendableOn(cluster.view, "a"), []);
+  reportTrash(cluster, "a", [aged(2, "shop_data")]);
+  assert.equal(expendableOn(cluster.view, "a").length, 1);
+  cluster.changeNode("a", (node) => ({ ...node, usedByDeployer: true }));
+  assert.deepEqual(expendableOn(cluster.view, "a"), []);
+});
+
+test("a deployer guards only the disks that their stacks have used, also after they are gone", () => {
+  const cluster = new VolumeCluster();
+  const relieved = (): readonly string[] => {
+    cluster.run();
+    return ["a", "b", "c"].filter((node) => expendableOn(cluster.view, node).length > 0);
+  };
+  for (const node of ["a", "b", "c"]) reportTrash(cluster, node, [aged(1, "bank_data")]);
+  reportTrash(cluster, "a", [aged(1, "bank_data"), aged(2, "shop_data")]);
+  assert.deepEqual(relieved(), ["a", "b", "c"]);
+  const spec = { name: "ci", role: UserRole.DEPLOYER, stacks: ["shop"] };
+  cluster.commit((tx) => tx.users.create(normalizeUser(User.fromPartial({ id: "u1", spec }))));
+  assert.deepEqual(relieved(), ["b", "c"]);
+  const work = { $case: "restore", value: RestoreWork.create({ stack: "shop" }) } as const;
+  cluster.commit((tx) => createJob(tx, { id: "j1", ownerId: "r1", nodeId: "b", volume: "shop_copy", work }));
+  assert.deepEqual(relieved(), ["c"]);
+  cluster.commit((tx) => tx.users.remove("u1"));
+  cluster.newLeader();
+  assert.deepEqual(relieved(), ["c"]);
 });
