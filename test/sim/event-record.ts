@@ -8,7 +8,7 @@ import type { Store } from "../../manager/persistence/store/store.ts";
 import type { ReadTx } from "../../manager/persistence/store/tx.ts";
 import { type StoreChange, StoreChange_Action, StoreChanges } from "../../proto/gen/control.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
-import { Cluster } from "../../proto/gen/objects.ts";
+import { Cluster, Node } from "../../proto/gen/objects.ts";
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
 import { taskStateName } from "../../proto/model/task/state.ts";
 import { expiryStatusOf } from "../../proto/model/service/expiry.ts";
@@ -76,13 +76,22 @@ export class EventRecord {
 
   /**
    * Issuers, the credentials of services and the progress of jobs, replicas, expiries, the trash and upgrades
-   * are left out.
+   * are left out, and so is the mark on a node that a deployer has used.
    */
   #isSilent({ action, object }: StoreChange): boolean {
     if (object?.$case === "registryCredential") {
       const { deploymentId, id, serviceId } = object.value;
       if (serviceId !== "" || deploymentId !== "") this.#hidden.add(id);
       return this.#hidden.has(id);
+    }
+    if (object?.$case === "node") {
+      const { id, usedByDeployer } = object.value;
+      const rest = Node.encode({ ...object.value, meta: undefined, usedByDeployer: undefined })
+        .finish()
+        .join();
+      const wasUnmarked = this.#outlines.get(id) === `undefined ${rest}`;
+      this.#outlines.set(id, `${usedByDeployer} ${rest}`);
+      return wasUnmarked && usedByDeployer === true;
     }
     let outline: string;
     if (object?.$case === "volumeJob") outline = `${object.value.status?.state} ${object.value.status?.error}`;
