@@ -1,7 +1,7 @@
 // Renews a kept anonymous volume for `up --renew-anon-volumes`. The volume changes places with an empty one, and its
 // old data waits inside the new directory (staging.ts), so that the deploy's rollback can exchange them again.
-// Invariant: a volume has at most one earlier copy. It goes to the trash when the deploy succeeds, or else at the next
-// renewal.
+// Invariant: a volume has at most one earlier copy. It goes to the trash when the deploy ends, or else at the next
+// renewal or change of image.
 
 import { lstat } from "node:fs/promises";
 import { join } from "node:path";
@@ -54,10 +54,19 @@ export async function followRenewal({ catalog, staging }: Deps, request: Request
   return isRestored || isRenewed;
 }
 
-/** Call it under the volume's lock, once nothing can roll the renewal back. */
-export async function settleRenewal(catalog: VolumeCatalog, { path, record }: StoredVolume, id: string): Promise<void> {
+/**
+ * Call it under the volume's lock, once the renewal is final or, with `undo`, rolled back. If no task has made that
+ * exchange yet, the earlier copy stays for it.
+ */
+export async function settleRenewal(
+  catalog: VolumeCatalog,
+  { path, record }: StoredVolume,
+  { id, undo }: { readonly id: string; readonly undo: boolean },
+): Promise<void> {
   const earlierPath = join(path, EARLIER);
-  if (renewalOf(record).id === id && (await exists(earlierPath))) await catalog.displace(earlierPath);
+  if (!(await exists(earlierPath))) return;
+  const renewed = undo ? await readVolume(earlierPath) : record;
+  if (renewed !== "damaged" && renewalOf(renewed).id === id) await catalog.displace(earlierPath);
 }
 
 /** Data that the service has not labeled is from before its first renewal. */

@@ -25,7 +25,7 @@ export function settleHandler({ clock, volumes }: Readonly<{ clock: Clock; volum
       if (renewalId !== undefined)
         await volumes.withDirectory(
           name,
-          ({ catalog }) => settleRenewal(catalog, catalog.find(name), renewalId),
+          ({ catalog }) => settleRenewal(catalog, catalog.find(name), { id: renewalId, undo }),
           signal,
         );
       if (change === undefined) return {};

@@ -15,6 +15,7 @@ import { applyStep } from "../apply.ts";
 import { rollBackService } from "../write-service.ts";
 import { liveService } from "../../../persistence/store/lookups.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
+import { settleRenewals } from "./settle-files.ts";
 import { type Turn, attempt, currentStep, updateDeployment, write } from "./turn.ts";
 import { withDeploymentState } from "../deployments.ts";
 
@@ -55,6 +56,7 @@ export function failRollout(turn: Turn, failed: NormalizedDeployment): void {
     for (const step of holders) bringBack({ ...turn, deployment: failed }, step);
     turn.tx.deployments.update(failed);
   });
+  if (failed.state === DeploymentState.FAILED) settleRenewals(turn);
 }
 
 function bringBack(turn: Turn, step: NormalizedStep): void {

@@ -39,7 +39,7 @@ import {
 } from "./turn.ts";
 import { mayBegin } from "./start-order.ts";
 import { heldPositions, heldRollbackNote, slowStartsOf } from "./slow-starts.ts";
-import { haveUndone, settleFiles } from "./settle-files.ts";
+import { haveUndone, settleFiles, settleRenewals } from "./settle-files.ts";
 
 export function advanceRollback(turn: Turn): void {
   keepProtection(turn);
@@ -65,6 +65,7 @@ export function advanceRollback(turn: Turn): void {
   removeCreated();
   if (!haveStopped(services.filter(({ state }) => state !== StepState.SKIPPED))) return;
   if (!haveUndone(turn, undoing)) return;
+  settleRenewals(turn);
   for (const step of turn.steps())
     if (!isSettled(turn, step) && !keepsForRoute(turn, step) && !keepsForService(turn, step)) release(turn, step);
   // An update that the deployment interrupted is brought back last. It may yet fail, and must then find the restored

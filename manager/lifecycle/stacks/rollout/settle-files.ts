@@ -1,15 +1,18 @@
 // The jobs that end a deployment's changes to files: a rollback undoes them, and a success moves what `--replace`
-// or `--renew-anon-volumes` displaced to the trash. A job outlasts its deployment, so that a node that was down still runs it.
+// displaced to the trash, as any outcome does for `--renew-anon-volumes`. A job outlasts its deployment, so that a node that
+// was down still runs it.
 
 import { compose, quoted } from "../../../../proto/model/note.ts";
 import { StepState, hasEnded } from "../../../../proto/model/service/stack.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
 import { lacksTrash } from "../../../mechanisms/trash/nodes.ts";
 import { currentCopies } from "../../../mechanisms/volumes/backups/source.ts";
+import { mountedVolumes } from "../../../mechanisms/volumes/backups/users.ts";
 import { createJob, hasFailed, isFinished } from "../../../mechanisms/volumes/jobs.ts";
 import { renewableCopies } from "../../../mechanisms/volumes/renewal.ts";
 import { type Sent, isSameChange, sentBy, settledBy } from "../../../mechanisms/volumes/sent-files.ts";
 import { isOnDownNode, liveService } from "../../../persistence/store/lookups.ts";
+import { revisionIdOf } from "../write-service.ts";
 import { type Turn, updateStep, write } from "./turn.ts";
 
 /** Returns the jobs, which it creates for the copies that have none. */
@@ -31,21 +34,26 @@ export function settleFiles(turn: Turn, { undo }: { readonly undo: boolean }): r
   return changes.flatMap(jobsFor);
 }
 
-/** Call it once the deployment can no longer be rolled back. */
+/** Call it once the deployment can no longer be rolled back, or has been. */
 export function settleRenewals(turn: Turn): void {
   const { deployment, newId, tx } = turn;
   const { id: renewalId, stack } = deployment;
-  const mounts = turn.steps().flatMap(({ objectId }) => {
-    const task = liveService(tx, objectId)?.spec.task;
-    return task?.volumeRenewal === renewalId ? task.container.mounts : [];
-  });
-  const work = { $case: "settle", value: { stack, change: undefined, undo: false, renewalId } } as const;
-  for (const { name: volume, nodeId } of renewableCopies(tx, mounts)) {
-    const hasJob = tx.volumeJobs
-      .byVolume(volume)
-      .some((job) => job.nodeId === nodeId && job.work?.$case === "settle" && job.work.value.renewalId === renewalId);
-    if (hasJob || tx.nodes.get(nodeId) === undefined || lacksTrash(tx, nodeId)) continue;
-    write(turn, () => createJob(tx, { id: newId(), ownerId: ownerOf(stack), volume, nodeId, work }));
+  for (const step of turn.steps()) {
+    const live = liveService(tx, step.objectId)?.spec.task;
+    const written = tx.revisions.get(revisionIdOf(step))?.spec.task;
+    const task = live ?? written;
+    if (task === undefined || ![task, written].some((each) => each?.volumeRenewal === renewalId)) continue;
+    const undo = task.volumeRenewal !== renewalId;
+    const work = { $case: "settle", value: { stack, change: undefined, undo, renewalId } } as const;
+    for (const { name: volume, nodeId } of renewableCopies(tx, task.container.mounts)) {
+      const hasJob = tx.volumeJobs
+        .byVolume(volume)
+        .some((job) => job.nodeId === nodeId && job.work?.$case === "settle" && job.work.value.renewalId === renewalId);
+      if (hasJob || tx.nodes.get(nodeId) === undefined || lacksTrash(tx, nodeId)) continue;
+      // A service that shares the volume of a removed one may have yet to get its old data back.
+      if (live === undefined && mountedVolumes(tx)(volume)) continue;
+      write(turn, () => createJob(tx, { id: newId(), ownerId: ownerOf(stack), volume, nodeId, work }));
+    }
   }
 }
 

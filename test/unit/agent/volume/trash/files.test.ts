@@ -2,10 +2,13 @@
 
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cp, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
+import { type Origin, Refills } from "../../../../../agent/volume/refill.ts";
 import { followRenewal } from "../../../../../agent/volume/renew.ts";
 import { listOfSeed } from "../../../../../agent/volume/sent/lists.ts";
+import { silentLogger } from "../../../../../proto/base/log.ts";
 import { FilesChange, MountedImage } from "../../../../../proto/gen/specs.ts";
 import { FILE_LABEL } from "../../../../../proto/model/volume/bound-file.ts";
 import { DIRECTORY_LABEL } from "../../../../../proto/model/volume/directory.ts";
@@ -25,6 +28,17 @@ function seedOf(node: TrashNode, files: Record<string, string>, replacedAtMs = 0
 
 const settle = (node: TrashNode, atMs: number, undo: boolean): Promise<void> =>
   node.job({ volume: "site", work: { $case: "settle", value: { change: { atMs }, undo } } });
+
+const renew = (node: TrashNode, id: string, isDue = true): Promise<unknown> =>
+  node.volumes.withDirectory(
+    "site",
+    ({ catalog }) => {
+      const request = { isShared: false, isTrial: false, blocker: undefined, volume: catalog.find("site") };
+      const renewal = { id, serviceId: "s", isDue };
+      return followRenewal({ catalog, staging: node.volumes.staging }, { ...request, renewal });
+    },
+    signal,
+  );
 
 test("a bound file goes to the trash if a task had changed it, and it is not put back", async (t) => {
   const node = await TrashNode.start(t);
@@ -82,26 +96,57 @@ test("so do the replaced files of a directory, under another name unless they ar
 test("a renewal keeps the data for a rollback, until the next one or the end of its deploy moves it to the trash", async (t) => {
   const node = await TrashNode.start(t);
   await node.fill("site", "first");
-  const renew = (id: string): Promise<unknown> =>
-    node.volumes.withDirectory(
-      "site",
-      ({ catalog }) => {
-        const request = { isShared: false, isTrial: false, blocker: undefined, volume: catalog.find("site") };
-        const renewal = { id, serviceId: "s", isDue: true };
-        return followRenewal({ catalog, staging: node.volumes.staging }, { ...request, renewal });
-      },
-      signal,
-    );
-  await renew("1");
+  await renew(node, "1");
   node.write("site", "second");
-  await renew("2");
+  await renew(node, "2");
   const end = (renewalId: string) => node.job({ volume: "site", work: { $case: "settle", value: { renewalId } } });
   await end("1");
   assert.deepEqual(node.trash(), ["site replaced first"]);
   for (const _ of [1, 2]) await end("2");
   assert.deepEqual(node.trash(), ["site replaced first", "site replaced second"]);
   node.write("site", "third");
-  await renew("3");
+  await renew(node, "3");
   await node.volumes.remove("site", signal);
   assert.deepEqual(node.trash().slice(2), ["site removed"]);
+});
+
+test("what a failed deploy wrote goes to the trash, but only once its rollback has the old data back", async (t) => {
+  const node = await TrashNode.start(t);
+  await node.fill("site", "old");
+  await renew(node, "1");
+  node.write("site", "new");
+  const end = () => node.job({ volume: "site", work: { $case: "settle", value: { renewalId: "1", undo: true } } });
+  await end();
+  assert.deepEqual(node.trash(), []);
+  await renew(node, "", false);
+  await end();
+  assert.deepEqual([node.read("site"), node.trash()], ["old", ["site replaced new"]]);
+});
+
+test("a new image moves the data that a renewal has left in the volume to the trash", async (t) => {
+  const node = await TrashNode.start(t);
+  await node.fill("site", "old");
+  await renew(node, "1");
+  // Each image has one empty file, which is named after it.
+  const tool = {
+    fill: ({ data }: { data: string }, { imageId }: Origin) => writeFile(join(data, imageId), ""),
+    run: ([, to = "", from = ""]: readonly string[]) => cp(from, to, { recursive: true }),
+  } as never;
+  const follow = (imageId: string): Promise<void> =>
+    node.volumes.withDirectory(
+      "site",
+      ({ catalog }) => {
+        const refills = new Refills({ catalog, tool, staging: node.volumes.staging, logger: silentLogger });
+        const origin = { imageId, layers: [], path: "/site", targets: [] };
+        return refills.follow({ name: "site", origin, isShared: false, blocker: undefined }, signal);
+      },
+      signal,
+    );
+  await follow("v1");
+  node.write("site", "new");
+  await follow("v2");
+  assert.deepEqual(
+    [node.read("site"), readFileSync(join(node.dir, "site/_data/v2"), "utf8"), node.trash()],
+    ["new", "", ["site replaced old"]],
+  );
 });

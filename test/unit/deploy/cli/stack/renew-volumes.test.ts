@@ -73,26 +73,34 @@ test("a failed deploy returns to the earlier renewal, and a later service rollba
   assert.equal(project.cluster.service("shop_web").spec.task.volumeRenewal, id);
 });
 
-test("only a deploy that succeeds has each node move the old data to the trash", async (t) => {
+test("however the deploy ends, each node moves the displaced data to the trash", async (t) => {
   const project = await globalProject(t);
   const { cluster } = project;
   const settled: string[] = [];
   const unsubscribe = cluster.fake.store.subscribe(({ events }) => {
     for (const { action, kind, object } of events)
       if (kind === "volumeJob" && action === "create" && object.work?.$case === "settle")
-        settled.push(`${object.nodeId} ${object.work.value.renewalId}`);
+        settled.push(`${object.nodeId} ${object.work.value.renewalId} ${object.work.value.undo}`);
   });
   t.after(unsubscribe);
+  const renew = async ({ code, undo }: { code: number; undo: boolean }, ...flags: string[]): Promise<void> => {
+    assert.equal((await project.tryUp("-V", "-y", ...flags)).code, code);
+    assert.deepEqual(
+      settled.splice(0).sort(),
+      NODES.map((node) => `${node} ${cluster.deployment.id} ${undo}`),
+    );
+  };
   const web = { volumes: SERVICES.web, deploy: { mode: "global" } };
-  project.edit({ web, plain: { image: "sick:2", depends_on: ["web"] } });
-  assert.equal((await project.tryUp("-V", "-y")).code, 1);
-  assert.equal(settled.length, 0);
   project.edit({ web });
-  await project.up("-V", "-y");
-  assert.deepEqual(
-    settled.sort(),
-    NODES.map((node) => `${node} ${cluster.deployment.id}`),
-  );
+  await renew({ code: 0, undo: false });
+  project.edit({ web, plain: { image: "sick:2", depends_on: ["web"] } });
+  await renew({ code: 1, undo: true });
+  assert.equal((await project.tryUp()).code, 1);
+  assert.deepEqual(settled, []);
+  await renew({ code: 1, undo: false }, "--no-rollback");
+  // The rollback removes the service, so nothing takes the old data back.
+  await project.down();
+  await renew({ code: 1, undo: false });
 });
 
 test("after down, it asks for the volumes that were left", async (t) => {
