@@ -27,6 +27,7 @@ export const SLOW_UNIT_TESTS: FileList = {
   "placement/rebalance.test.ts": "many random rebalance plans",
   "membership/roles.test.ts": "simulates long leader changes",
   "autolock/rewrap.test.ts": "simulates a crash at every disk call",
+  "autolock/trashed-secrets.test.ts": "derives keys with scrypt",
   "runner/changed.test.ts": "reads every test several times",
   "runner/tally.test.ts": "starts the test runner many times",
   "history/files.test.ts": "crashes and fills the disk under the history",
