@@ -3,7 +3,7 @@
 // and .tmp/ (partly created or deleted volumes, emptied at startup). Volume names cannot start with a dot.
 // Invariant: a volume's data is deleted only through `dispose`, which moves it to the trash unless it is exempt.
 
-import { mkdir, readdir, rename } from "node:fs/promises";
+import { lstat, mkdir, readdir, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { removeLargeTree } from "../../native/index.ts";
 import { abortable } from "../../proto/base/abort.ts";
@@ -17,8 +17,9 @@ import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { VOLUMES_MAX, VOLUME_DRIVER, checkVolumeName } from "../../proto/model/volume/volume.ts";
 import type { VolumeBackends } from "./backends.ts";
+import { exists } from "./content.ts";
 import { isSpare } from "./copy-rules.ts";
-import { type VolumeRecord, createVolumeDir, isAnonymous, readVolume, writeRecord } from "./record.ts";
+import { EARLIER, type VolumeRecord, createVolumeDir, isAnonymous, readVolume, writeRecord } from "./record.ts";
 import { VolumeRemovals } from "./removals.ts";
 import type { Disposal } from "./trash/entry.ts";
 import { NodeTrash } from "./trash/trash.ts";
@@ -188,6 +189,7 @@ export class VolumeCatalog {
     const fate = await this.fateOf(volume, { ...request, cause: "removed" }, signal);
     await backend.detach(volume, signal);
     await backend.remove?.(volume, signal);
+    if (request.skipsTrash !== true) await this.displaceEarlier(path, request.remover);
     const onGone = (): void => {
       this.#records.delete(name);
       this.#options.onChange?.({ action: "destroy", name, driver: record.driver ?? VOLUME_DRIVER });
@@ -221,11 +223,19 @@ export class VolumeCatalog {
   }
 
   /** Disposes of a plain directory with a volume.json, whose data was displaced from a volume. */
-  async displace(path: string): Promise<void> {
+  async displace(path: string, remover?: Disposal["remover"]): Promise<void> {
     const record = await readVolume(path);
     if (record === "damaged") return this.discard(path);
     const volume = { path, record };
-    await this.dispose(volume, await this.fateOf(volume, { cause: "replaced" }, new AbortController().signal));
+    await this.dispose(volume, await this.fateOf(volume, { cause: "replaced", remover }, new AbortController().signal));
+  }
+
+  /** Call it before a volume's directory goes, because no other copy has the data from before a renewal (renew.ts). */
+  async displaceEarlier(path: string, remover?: Disposal["remover"]): Promise<void> {
+    // The files behind a symlink stay on their disk.
+    if (!(await exists(join(path, EARLIER))) || !(await lstat(path)).isDirectory()) return;
+    // It is older than the data that the removal's ID stands for.
+    await this.displace(join(path, EARLIER), remover && { ...remover, removalId: "" });
   }
 
   /** Frees the path immediately, and deletes the files in the background. For a volume, use `dispose`. */

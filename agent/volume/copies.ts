@@ -286,7 +286,7 @@ export class LocalCopies implements VolumeCopies {
     await this.#staging.install(
       staged,
       { ...staged.record, copy: { ...copy, unusedSinceMs } },
-      { from: source.path, old },
+      { from: source.path, old, remover: work.remover },
     );
   }
 

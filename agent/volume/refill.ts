@@ -15,7 +15,7 @@ import type { VolumeCatalog } from "./catalog.ts";
 import { exists, isEmpty } from "./content.ts";
 import { ORIGIN_LABEL, digestOf, listFiles, listPath, originIn, readList, writeList } from "./image-files.ts";
 import { type MergePlan, applyMerge, asRollback, imageVolume, planMerge } from "./merge.ts";
-import { DATA, EARLIER, type VolumeRecord } from "./record.ts";
+import { DATA, type VolumeRecord } from "./record.ts";
 import { RENEWAL_LABEL, type StagedCopies } from "./staging.ts";
 import type { Renewal, Sharing, StoredVolume } from "./types.ts";
 import { mayHaveFilled } from "./unknown-origin.ts";
@@ -111,7 +111,7 @@ export class Refills {
     { blocker, image, isShared }: Sharing & { readonly image: Unpacked },
     signal: AbortSignal,
   ): Promise<void> {
-    const { catalog, staging, tool } = this.#deps;
+    const { staging, tool } = this.#deps;
     const { path, record } = volume;
     const { files: after, origin } = image;
     const { images } = originIn(record);
@@ -149,8 +149,6 @@ export class Refills {
       await applyMerge(plan, { image: image.root, root: join(staged, DATA) }, signal);
       await writeList(staged, after);
       await syncFileSystem(staged, signal);
-      // The data that a renewal displaced would be deleted with the old directory.
-      if (await exists(join(path, EARLIER))) await catalog.displace(join(path, EARLIER));
       return { path: staged, record: withOrigin(record, origin, digestOf(after)) };
     }, signal);
   }

@@ -1,11 +1,14 @@
 // Renews a kept anonymous volume for `up --renew-anon-volumes`. The volume changes places with an empty one, and its
 // old data waits inside the new directory (staging.ts), so that the deploy's rollback can exchange them again.
 // Invariant: a volume has at most one earlier copy. It goes to the trash when the deploy ends, or else at the next
-// renewal or change of image.
+// renewal or change of image, or when the volume is removed or replaced.
 
 import { lstat } from "node:fs/promises";
 import { join } from "node:path";
+import { unlessDiskFull } from "../../proto/base/disk-full.ts";
+import { writeAtomic } from "../../proto/base/durable.ts";
 import { preconditionError } from "../../proto/base/errors.ts";
+import { readJsonFile } from "../../proto/base/json-file.ts";
 import { because } from "../../proto/base/reason.ts";
 import { kindOf } from "./backends.ts";
 import type { VolumeCatalog } from "./catalog.ts";
@@ -14,6 +17,14 @@ import { ORIGIN_LABEL } from "./image-files.ts";
 import { DATA, EARLIER, type VolumeRecord, createVolumeDir, readVolume } from "./record.ts";
 import { RENEWAL_LABEL, type StagedCopies } from "./staging.ts";
 import type { Renewal, Sharing, StoredVolume } from "./types.ts";
+
+/** In a volume's directory: the Outcome of a deploy that ended before a task on this node made its exchange. */
+const OUTCOME_FILE = "renewal.json";
+
+interface Outcome {
+  readonly id: string;
+  readonly undo: boolean;
+}
 
 interface Deps {
   readonly catalog: VolumeCatalog;
@@ -45,23 +56,32 @@ export async function followRenewal({ catalog, staging }: Deps, request: Request
   if (isTrial) return isRestored || isRenewed;
   // A later service of the same name continues with the current data, and has no version to roll back to.
   if ((isRenewed || !isSameService) && (await exists(earlierPath))) await catalog.displace(earlierPath);
+  const outcome = await readJsonFile<Outcome>(join(path, OUTCOME_FILE));
   if (isRestored) await staging.exchange(relabeled(record, { renewal, origin: earlier.labels[ORIGIN_LABEL] }));
   else if (isRenewed) {
     const empty = relabeled(record, { renewal, origin: undefined });
     await createVolumeDir(empty, { path: earlierPath, temporary: catalog.temporary() });
     await staging.exchange(empty);
   } else await catalog.save(relabeled(record, { renewal, origin: record.labels[ORIGIN_LABEL] }));
+  if (outcome !== undefined) await displaceSettled(catalog, catalog.find(record.name), outcome);
   return isRestored || isRenewed;
 }
 
 /**
  * Call it under the volume's lock, once the renewal is final or, with `undo`, rolled back. If no task has made that
- * exchange yet, the earlier copy stays for it.
+ * exchange yet, the task finds the outcome and finishes this.
  */
-export async function settleRenewal(
+export async function settleRenewal(catalog: VolumeCatalog, volume: StoredVolume, outcome: Outcome): Promise<void> {
+  const isExchanged = (renewalOf(volume.record).id === outcome.id) !== outcome.undo;
+  if (isExchanged) await displaceSettled(catalog, volume, outcome);
+  else
+    await writeAtomic(join(volume.path, OUTCOME_FILE), JSON.stringify(outcome), { sync: true }).catch(unlessDiskFull);
+}
+
+async function displaceSettled(
   catalog: VolumeCatalog,
   { path, record }: StoredVolume,
-  { id, undo }: { readonly id: string; readonly undo: boolean },
+  { id, undo }: Outcome,
 ): Promise<void> {
   const earlierPath = join(path, EARLIER);
   if (!(await exists(earlierPath))) return;

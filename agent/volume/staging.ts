@@ -15,6 +15,7 @@ import { type Fate, type VolumeCatalog, creationError } from "./catalog.ts";
 import { exists, isEmpty } from "./content.ts";
 import { EARLIER, type VolumeRecord, createVolumeDir, readVolume, writeRecord } from "./record.ts";
 import { checkSpace } from "../../proto/base/disk-space.ts";
+import type { Disposal } from "./trash/entry.ts";
 import { withPurgeHint } from "./trash/hint.ts";
 import type { StagedElsewhere, StoredVolume, VolumeStaging, VolumeTemplate } from "./types.ts";
 
@@ -31,7 +32,7 @@ const ID = /^[a-zA-Z0-9][\w.-]{0,199}$/;
 
 export interface CompleteCopy extends StoredVolume, StagedElsewhere {}
 
-interface Installation {
+interface Installation extends Pick<Disposal, "remover"> {
   /**
    * For the volume that it replaces. "staged" makes that the staged copy, which lasts as long as a job names it. The
    * default suits only a copy that has all of the volume's data.
@@ -170,13 +171,14 @@ export class StagedCopies implements VolumeStaging {
   async install(
     staged: StoredVolume,
     record: VolumeRecord,
-    { from = staged.path, old: fate = "deleted" }: Installation = {},
+    { from = staged.path, old: fate = "deleted", remover }: Installation = {},
   ): Promise<void> {
     const catalog = this.#catalog;
     const path = catalog.path(record.name);
     const old = `${staged.path}${OLD}`;
     const replaced = catalog.get(record.name)?.record;
     const replaces = replaced !== undefined;
+    if (replaces) await catalog.displaceEarlier(path, remover);
     try {
       await writeRecord(from, record);
       if (replaces) await rename(path, old);

@@ -7,9 +7,8 @@ import { preconditionError } from "../../../proto/base/errors.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { isExternal, kindOf } from "../backends.ts";
 import { countContents } from "../backup/contents.ts";
-import { exists } from "../content.ts";
 import { isSpare } from "../copy-rules.ts";
-import { DATA, EARLIER, RECORD_FILE, type VolumeRecord, copyOf } from "../record.ts";
+import { DATA, RECORD_FILE, type VolumeRecord, copyOf } from "../record.ts";
 import type { StoredVolume, VolumeBackend } from "../types.ts";
 
 interface Question {
@@ -28,8 +27,6 @@ export async function isWorthKeeping(
   if (isExternal(record) || isStandalone(record)) return false;
   // Removing a symlink to another disk deletes no files.
   if ((await lstat(path).catch(unlessMissing))?.isDirectory() !== true) return false;
-  // No other copy has the data from before a renewal.
-  if (await exists(join(path, EARLIER))) return true;
   try {
     if (hasSuccessor && isSpare(record) && copyOf(record).diverged !== true)
       return (await backend.hasKept?.(volume, signal)) === true;

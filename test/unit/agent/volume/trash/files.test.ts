@@ -107,7 +107,44 @@ test("a renewal keeps the data for a rollback, until the next one or the end of 
   node.write("site", "third");
   await renew(node, "3");
   await node.volumes.remove("site", signal);
-  assert.deepEqual(node.trash().slice(2), ["site removed"]);
+  assert.deepEqual(node.trash().slice(2), ["site replaced third"]);
+});
+
+test("the data from before a renewal gets its own entry when the volume is removed or replaced", async (t) => {
+  const node = await TrashNode.start(t);
+  const renewed = async (before: string, after: string): Promise<void> => {
+    await node.fill("site", before);
+    await renew(node, "1");
+    node.write("site", after);
+  };
+  await renewed("a", "b");
+  await node.volumes.remove("site", signal);
+  await renewed("c", "d");
+  await (
+    await node.stage(node.newest(), "site", { overwrite: true })
+  )();
+  const expected = ["site replaced a", "site replaced c", "site replaced d"];
+  assert.deepEqual([node.read("site"), node.trash()], ["b", expected]);
+  await renew(node, "2");
+  await node.volumes.remove("site", signal, { skipsTrash: true });
+  assert.deepEqual(node.trash(), expected);
+});
+
+test("an exchange that comes after the end of its deploy moves the other data to the trash at once", async (t) => {
+  const node = await TrashNode.start(t);
+  const end = (renewalId: string, undo: boolean) =>
+    node.job({ volume: "site", work: { $case: "settle", value: { renewalId, undo } } });
+  await node.fill("site", "old");
+  await end("1", false);
+  await node.restart();
+  await renew(node, "1");
+  assert.deepEqual(node.trash(), ["site replaced old"]);
+  node.write("site", "kept");
+  await renew(node, "2");
+  node.write("site", "failed");
+  await end("2", true);
+  await renew(node, "1", false);
+  assert.deepEqual([node.read("site"), node.trash()], ["kept", ["site replaced old", "site replaced failed"]]);
 });
 
 test("what a failed deploy wrote goes to the trash, but only once its rollback has the old data back", async (t) => {
