@@ -332,6 +332,10 @@ export class LocalVolumes {
       void (await import("./trash/anonymous.ts")).limitAnonymous(this.#catalog, this.#options.logger);
   }
 
+  async purge(entryId: string, signal: AbortSignal): Promise<void> {
+    await (await import("./trash/anonymous.ts")).purgeEntry(this.#catalog, entryId, signal);
+  }
+
   /** Releases the volumes of all containers that are not in this set. */
   async reconcile(containerIds: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     const owners = this.#catalog

@@ -2,11 +2,15 @@
 // Invariant: only the volume of a task that soon exited by itself is deleted early, and only for later attempts of the
 // same slot and service version. All others are at most merged, so that the number of entries stays low.
 
+import { join } from "node:path";
+import { unlessMissing } from "../../../proto/base/disk.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
+import { namesIn } from "../../../proto/base/optional-files.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { kindOf } from "../backends.ts";
 import type { VolumeCatalog } from "../catalog.ts";
+import { DATA } from "../record.ts";
 import type { Trashed } from "./entry.ts";
 import { TRASH } from "./trash.ts";
 
@@ -22,22 +26,47 @@ export const QUIET_MS = 600_000;
 export const UNMERGED_MAX = 100;
 export const MERGED_MAX = 50;
 
+/** They stay as they are, and get another attempt only after a restart. */
+const unmergeable = new WeakSet<Trashed>();
+
 /** Never rejects, because the next volume brings another attempt. */
 export async function limitAnonymous(catalog: VolumeCatalog, logger: Logger): Promise<void> {
   const { signal } = new AbortController();
   const { trash } = catalog;
   const limit = async (): Promise<void> => {
     for (const { id } of surplusAttempts(trash.list())) await trash.purge(id, signal);
-    const parts = nextToMerge(trash.list());
-    if (parts.length === 0) return;
-    const merged = await (await import("./files.ts")).trashTogether(catalog, parts);
-    // One that was restored meanwhile shares its files with the merged entry, and one that was purged must not return.
-    const isCurrent = parts.every((entry) => trash.list().includes(entry));
+    const chosen = nextToMerge(trash.list().filter((entry) => !unmergeable.has(entry)));
+    if (chosen.length === 0) return;
+    const { trashTogether } = await import("./files.ts");
+    const merged = await trashTogether(catalog, chosen, (entry, error) => {
+      unmergeable.add(entry);
+      logger.warn("failed to merge a volume in the trash", { path: entry.path, error: errorText(error) });
+    });
+    const parts = chosen.filter((entry) => !unmergeable.has(entry));
+    // One that was restored meanwhile shares its files with the merged entry.
+    const isCurrent = parts.length > 0 && parts.every((entry) => trash.list().includes(entry));
     await Promise.all((isCurrent ? parts : [merged]).map(({ id }) => trash.purge(id, signal)));
   };
   await catalog.withLock(TRASH, limit, signal).catch((error: unknown) => {
     logger.warn("failed to limit the anonymous volumes in the trash", { error: errorText(error) });
   });
+}
+
+/** Deletes an entry's data, even if it was merged since the leader listed it. The lock keeps it from being merged now. */
+export function purgeEntry(catalog: VolumeCatalog, id: string, signal: AbortSignal): Promise<void> {
+  const { trash } = catalog;
+  const purge = async (): Promise<void> => {
+    for (const merged of trash.list()) {
+      const dir = merged.parts?.[id];
+      if (dir === undefined) continue;
+      const data = join(merged.path, DATA);
+      await catalog.discard(join(data, dir)).catch(unlessMissing);
+      trash.sizes.delete(merged);
+      if ((await namesIn(data)).length === 0) await trash.purge(merged.id, signal);
+    }
+    await trash.purge(id, signal);
+  };
+  return catalog.withLock(TRASH, purge, signal);
 }
 
 export function surplusAttempts(entries: readonly Trashed[]): readonly Trashed[] {

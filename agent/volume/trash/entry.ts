@@ -11,6 +11,8 @@ import type { StoredVolume } from "../types.ts";
 export const ORIGINAL_RECORD = "trashed.json";
 /** Only in an entry whose data is a snapshot (replaced.ts). */
 export const SNAPSHOT_FILE = "snapshot.json";
+/** Only in an entry that others were merged into (anonymous.ts). */
+export const PARTS_FILE = "parts.json";
 const NAME = /^([0-9a-z]{25})\.(\d+)\.(removed|replaced)\.([\w-]*)(?:\.([\w-]+))?$/;
 /** A file name has at most 255 bytes. */
 const AUTHOR_BYTES_MAX = 100;
@@ -29,11 +31,15 @@ export interface ReplacedSnapshot {
   readonly sizeBytes: number;
 }
 
+/** By the ID of each merged entry, the name of its directory in the data. */
+export type Parts = Readonly<Record<string, string>>;
+
 export interface Trashed extends Disposal, StoredVolume {
   readonly id: string;
   /** By this node's clock. */
   readonly removedAtMs: number;
   readonly snapshot?: ReplacedSnapshot | undefined;
+  readonly parts?: Parts | undefined;
 }
 
 export function entryName({ attemptOf, cause, id, removedAtMs, remover }: Omit<Trashed, "path" | "record">): string {
@@ -58,8 +64,10 @@ export async function readEntry(dir: string, name: string): Promise<Trashed | un
   if (record === "damaged") return undefined;
   const remover = encoded === "" ? undefined : Remover.decode(Buffer.from(encoded, "base64url"));
   const snapshot = await readJsonFile<ReplacedSnapshot>(join(path, SNAPSHOT_FILE));
+  const parts = await readJsonFile<Parts>(join(path, PARTS_FILE));
   return {
     ...(snapshot && { snapshot }),
+    ...(parts && { parts }),
     id,
     removedAtMs: Number(time),
     cause: cause as Disposal["cause"],

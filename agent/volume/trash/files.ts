@@ -1,10 +1,12 @@
 // Puts files into the trash as a plain volume: those that `up --replace` displaced, or those of several entries. They
 // are linked, so the caller must delete the originals afterwards, and a crash before that only adds them twice.
 
-import { rmdir } from "node:fs/promises";
-import { join } from "node:path";
+import { rename, rmdir, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { syncFileSystem } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
+import { unlessMissing } from "../../../proto/base/disk.ts";
+import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import { FILES_ENTRY } from "../../../proto/model/image/project-files.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { LIST_LABEL } from "../../../proto/model/volume/directory.ts";
@@ -13,7 +15,7 @@ import type { VolumeCatalog } from "../catalog.ts";
 import { DATA, type VolumeRecord, createVolumeDir } from "../record.ts";
 import { cloneAt, entryAt, statAt, walk } from "../sent/tree.ts";
 import type { StoredVolume } from "../types.ts";
-import type { Trashed } from "./entry.ts";
+import { PARTS_FILE, type Trashed } from "./entry.ts";
 
 /** Some files of a volume get another name, so that no restore takes them for the whole volume. */
 const PARTIAL = "-replaced";
@@ -61,20 +63,38 @@ export async function trashDisplaced(
   await catalog.displace(path);
 }
 
-/** Adds one volume with a directory for each entry. They are anonymous volumes of one stack, oldest first. */
-export async function trashTogether(catalog: VolumeCatalog, entries: readonly Trashed[]): Promise<Trashed> {
+/**
+ * Adds one volume with a directory for each entry. They are anonymous volumes of one stack, oldest first.
+ * It leaves out those that cannot be linked, and passes them to `onSkipped`.
+ */
+export async function trashTogether(
+  catalog: VolumeCatalog,
+  entries: readonly Trashed[],
+  onSkipped: (entry: Trashed, error: unknown) => void,
+): Promise<Trashed> {
   const oldest = defined(entries[0], "an entry").record;
   const stack = oldest.labels[STACK_LABEL];
   const name = `${stack ?? "tasks"}_anonymous.${oldest.name.slice(0, SHORT_NAME_LENGTH)}`;
   const record = { ...oldest, name, labels: stack === undefined ? {} : { [STACK_LABEL]: stack } };
+  const parts: Record<string, string> = {};
   const merged = await assemble(catalog, record, async (data) => {
     for (const entry of entries) {
       const mount = (entry.record.slotMount ?? "").replaceAll(/[^\w.-]+/g, "_").slice(0, STEM_LENGTH_MAX);
-      const to = join(data, `${mount}.${entry.record.name.slice(0, SHORT_NAME_LENGTH)}`);
-      await clone({ from: join(entry.path, DATA), to });
+      const dir = `${mount}.${entry.record.name.slice(0, SHORT_NAME_LENGTH)}`;
+      const to = catalog.temporary();
+      try {
+        await clone({ from: join(entry.path, DATA), to });
+        await rename(to, join(data, dir));
+        parts[entry.id] = dir;
+      } catch (error) {
+        await catalog.discard(to).catch(unlessMissing);
+        if (isDiskFull(error)) throw error;
+        onSkipped(entry, error);
+      }
     }
+    await writeFile(join(dirname(data), PARTS_FILE), JSON.stringify(parts));
   });
-  return catalog.trash.add(merged, { cause: "removed" });
+  return catalog.trash.add({ ...merged, parts }, { cause: "removed" });
 }
 
 /** Creates the volume in a temporary directory. */

@@ -8,13 +8,13 @@ import type { LocalVolumes } from "../local.ts";
 import { checkStack } from "../request.ts";
 import type { JobHandler } from "../types.ts";
 
-export function purgeHandler(volumes: Pick<LocalVolumes, "sized" | "trash">): JobHandler {
+export function purgeHandler(volumes: Pick<LocalVolumes, "purge" | "sized" | "trash">): JobHandler {
   return {
     async run({ job: { work }, signal }) {
       assert(work?.$case === "purge", "the job is a purge");
       const { entryId } = work.value;
       const entry = volumes.trash.list().find(({ id }) => id === entryId);
-      await volumes.trash.purge(entryId, signal);
+      await volumes.purge(entryId, signal);
       if (entry?.snapshot !== undefined)
         await (await import("../btrfs/in-place/tidy.ts")).tidyVolume(await volumes.sized(), entry.record.name, signal);
       return {};

@@ -17,7 +17,7 @@ import type { VolumeBackends } from "../backends.ts";
 import { exists } from "../content.ts";
 import { RECORD_FILE } from "../record.ts";
 import type { StoredVolume } from "../types.ts";
-import { type Disposal, ORIGINAL_RECORD, type Trashed, entryName, readEntry } from "./entry.ts";
+import { type Disposal, ORIGINAL_RECORD, PARTS_FILE, type Trashed, entryName, readEntry } from "./entry.ts";
 
 export const TRASH = ".trash";
 
@@ -84,15 +84,22 @@ export class NodeTrash {
 
   /** Moves a detached directory with a volume.json into the trash. It must be on the disk of the volumes. */
   async add(
-    { path: from, record, snapshot }: StoredVolume & Pick<Trashed, "snapshot">,
+    { parts, path: from, record, snapshot }: StoredVolume & Pick<Trashed, "parts" | "snapshot">,
     { attemptOf, cause, remover }: Disposal,
   ): Promise<Trashed> {
     const { clock, random } = this.#options;
     const fields = { id: newId(random), removedAtMs: Math.floor(clock.now()), attemptOf, cause, remover };
-    const entry = { ...fields, ...(snapshot && { snapshot }), record, path: join(this.dir, entryName(fields)) };
+    const entry = {
+      ...fields,
+      ...(snapshot && { snapshot }),
+      ...(parts && { parts }),
+      record,
+      path: join(this.dir, entryName(fields)),
+    };
     await mkdir(this.dir, { recursive: true, mode: 0o700 });
     // A crash at the end of a restore leaves it.
     await rm(join(from, ORIGINAL_RECORD), { force: true });
+    if (parts === undefined) await rm(join(from, PARTS_FILE), { force: true });
     await rename(from, entry.path);
     this.#set([...this.#entries, entry]);
     await Promise.all([syncDirectory(this.dir), syncDirectory(dirname(from))]).catch(unlessDiskFull);

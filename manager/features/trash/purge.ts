@@ -22,5 +22,5 @@ export function purgeTrash(tx: WriteTx, { itemIds }: PurgeTrashRequest): PurgeTr
       );
     tx.trashItems.update({ ...item, isPurging: true });
   }
-  return {};
+  return { skippedIds: itemIds.filter((id) => tx.trashItems.get(id) === undefined) };
 }

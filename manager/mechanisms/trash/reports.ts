@@ -38,6 +38,8 @@ export function storeTrashReport(tx: WriteTx, nodeId: string, request: ReportTra
   );
   for (const [id, item] of stored) {
     if (reported.has(id) || id <= after || (through !== "" && id > through)) continue;
+    // The node may have merged it into another entry, so only the purge job can tell that its data is gone.
+    if (item.isPurging) continue;
     if (!tx.fits(CHANGES_MAX, [item])) return "partly";
     tx.trashItems.remove(item.id);
     stored.delete(id);

@@ -3,7 +3,7 @@
 import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import { truncateLines } from "../../../../proto/base/text.ts";
 import { ago } from "../../../../proto/base/units.ts";
-import type { TrashRow } from "../../../../proto/gen/trash-control.ts";
+import type { PurgeTrashResponse, TrashRow } from "../../../../proto/gen/trash-control.ts";
 import { PURGE_ITEMS_MAX, shortTrashId } from "../../../../proto/model/trash.ts";
 import { trashSubject } from "../../describe/trash.ts";
 import { lostContact, poll, retry } from "../../follow.ts";
@@ -31,7 +31,7 @@ export async function purgeTrash(
 ): Promise<void> {
   if (all === refs.length > 0 || refs.includes("")) throw invalid("specify either names or IDs, or --all");
   const control = await client.control();
-  const purge = (itemIds: readonly string[]): Promise<unknown> =>
+  const purge = (itemIds: readonly string[]): Promise<PurgeTrashResponse> =>
     retry(client, () => control.purgeTrash({ itemIds }, { signal: client.signal }), { isFirstCall: true });
   // This rejects a user who may not purge, before they are asked.
   await purge([]);
@@ -46,9 +46,20 @@ export async function purgeTrash(
   );
   await confirm(["This deletes for good:", ...truncateLines(lines, LINES_MAX)].join("\n"));
   const ids = rows.flatMap(({ itemIds }) => itemIds);
+  const skipped = new Set<string>();
   for (let start = 0; start < ids.length; start += PURGE_ITEMS_MAX)
-    await purge(ids.slice(start, start + PURGE_ITEMS_MAX));
-  await untilGone(client, rows, (row) => onProgress({ kind: "purged", row }));
+    for (const id of (await purge(ids.slice(start, start + PURGE_ITEMS_MAX))).skippedIds) skipped.add(id);
+  const isMissed = (row: TrashRow): boolean => !row.isPurging && row.itemIds.every((id) => skipped.has(id));
+  await untilGone(
+    client,
+    rows.filter((row) => !isMissed(row)),
+    (row) => onProgress({ kind: "purged", row }),
+  );
+  const missed = rows.find(isMissed);
+  if (missed !== undefined)
+    throw preconditionError(
+      `${trashSubject(missed)} left the trash before it was purged, so its data may have been restored or merged into another item: see "tsswarm trash ls"`,
+    );
 }
 
 async function untilGone(

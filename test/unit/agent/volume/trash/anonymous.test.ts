@@ -1,7 +1,7 @@
 // The anonymous volumes of tasks in the trash.
 
 import assert from "node:assert/strict";
-import { appendFileSync, readdirSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -84,6 +84,26 @@ test("many stopped tasks lose nothing: the oldest of the stack with the most are
   )();
   const dirs = readdirSync(node.volumes.dirOf(name));
   assert.equal(dirs.filter((dir) => /^web\.1_data\.[0-9a-f]{12}$/.test(dir)).length, MERGED_MAX);
+});
+
+test("a purge reaches the data of a merged entry, and an entry that cannot be linked is left out", async (t) => {
+  const node = await TrashNode.start(t);
+  const ids = numbered("churn", UNMERGED_MAX + 1);
+  await startTasks(node, ids, "shop");
+  for (const id of ids.slice(0, -1)) await node.volumes.forget(id, signal);
+  const [deep = assert.fail(), ...others] = node.volumes.trash.list();
+  mkdirSync(join(deep.path, "_data", "d/".repeat(501)), { recursive: true });
+  const purge = (entryId = ""): Promise<void> => node.job({ work: { $case: "purge", value: { entryId } } });
+  const parts = others.slice(0, MERGED_MAX - 1).map(({ id }) => id);
+  await node.volumes.forget(ids.at(-1) ?? "", signal);
+  // The merge has begun.
+  await purge(parts[0]);
+  assert.equal(node.volumes.trash.list().length, ids.length - parts.length + 1);
+  assert.deepEqual(contents(node).sort(), ids.toSpliced(1, 1).sort());
+  await node.restart();
+  for (const id of parts) await purge(id);
+  assert.deepEqual(contents(node), ids.toSpliced(1, parts.length));
+  assert.equal(node.volumes.trash.list().length, ids.length - parts.length);
 });
 
 /** Each is removed after `lifetimeMs`, one millisecond after the one before. */

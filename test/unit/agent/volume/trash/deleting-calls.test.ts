@@ -105,6 +105,8 @@ test("each call that removes or overwrites a volume leaves its data restorable, 
 const DELETIONS: Readonly<Record<string, readonly [number, string]>> = {
   "catalog.ts": [5, "owns the decision, and deletes what is exempt, damaged or was never created"],
   "trash/trash.ts": [2, "purges, and entries whose snapshot has been restored"],
+  "trash/anonymous.ts": [1, "the purge of an entry that was merged"],
+  "trash/files.ts": [1, "links to the files of an entry that could not be merged"],
   "trash/replaced.ts": [1, "an entry that could not be added"],
   "removals.ts": [3, "the records of removals"],
   "staging.ts": [1, "staged copies, whose source still exists"],

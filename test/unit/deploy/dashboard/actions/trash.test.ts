@@ -67,6 +67,12 @@ test("a purge needs the row's full ID and its typed name", async () => {
   assert.deepEqual(daemon.requestsOf("purgeTrash").at(-1), { itemIds: [id, "replica"] });
 });
 
+test("a purge fails if the row left the trash meanwhile, because its data may be in a merged one", async () => {
+  const daemon = daemonWith();
+  Object.assign(daemon.control, { purgeTrash: () => Promise.resolve({ skippedIds: [id, "replica"] }) });
+  assert.match(JSON.stringify(await run(daemon, PURGE, "data")), /volume data left the trash before it was purged/);
+});
+
 test("a purge that stops at a node that is down has changed nothing", async () => {
   const last = await run(daemonWith({ unreachableNodes: ["a"] }), PURGE, "data");
   assert.partialDeepStrictEqual(last, { result: { kind: "rejected" } });

@@ -122,6 +122,20 @@ test("a purge that names a volume on a node that is down marks nothing", () => {
   assert.deepEqual(trashOf(cluster), ["a shop_data", "b shop_logs"]);
 });
 
+test("a purge needs its job even if the node no longer reports the entry, and names the items that it skips", () => {
+  const cluster = withPeriod(100);
+  const itemIds = [...cluster.view.trashItems.all().map(({ id }) => id), "merged"];
+  assert.deepEqual(
+    cluster.commit((tx) => purgeTrash(tx, { itemIds })),
+    { skippedIds: ["merged"] },
+  );
+  reportTrash(cluster, "a", []);
+  cluster.run();
+  assert.deepEqual(trashOf(cluster), ["a shop_data purging"]);
+  endJob(cluster, State.SUCCEEDED);
+  assert.deepEqual(trashOf(cluster), []);
+});
+
 const alertOf = ({ nowMs, view }: VolumeCluster): string => JSON.stringify(alerts[0]?.find(view, "a", nowMs));
 const aged = (number: number, name: string, more = {}) =>
   trashEntry(number, name, { ageMs: (10 - number) * MINUTE_MS, sizeBytes: 100, ...more });
