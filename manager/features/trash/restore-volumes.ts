@@ -71,7 +71,9 @@ function sourcesOf(tx: WriteTx, row: Row): readonly VolumeItem[] {
   const stored = storedItems(tx, row).filter(({ isPurging }) => !isPurging);
   if (stored.length < row.length) throw preconditionError(`volume ${name} has just left the trash`);
   const current = stored.filter((item) => roleOf(item) === Role.CURRENT);
-  const sources = current.length > 0 ? current : stored.slice(0, 1);
+  // A node that restarted during a restore may have added the same data twice. The later entry is complete.
+  const perNode = new Map(current.map((item) => [item.content.value.nodeId, item]));
+  const sources = perNode.size > 0 ? [...perNode.values()] : stored.slice(0, 1);
   for (const item of sources) {
     const host = hostOf(tx, item.content.value);
     const restore = restoreFrom(tx, item);

@@ -9,6 +9,7 @@ import { kindOf } from "../../mechanisms/trash/items.ts";
 import { restoreStack } from "./restore-stack.ts";
 import { beginTrashedVolumes, newestPerVolume } from "./restore-volumes.ts";
 import { type Row, describeRow, rowsMatching, rowsOf } from "./rows.ts";
+import { rowsTogether } from "./together.ts";
 import type { TrashDeps } from "./types.ts";
 import { restoreBackups } from "../volume-backups/repository/trash.ts";
 
@@ -20,9 +21,15 @@ export async function restoreTrash(
   const { deployer, store } = deps;
   const view = store.view();
   const own = view.trashItems.all().filter(({ stack }) => deployer === undefined || ownsStack(deployer, stack));
-  const rows = choose(rowsMatching(rowsOf(own), request.ref), request);
+  const all = rowsOf(own);
+  const chosen = choose(rowsMatching(all, request.ref), request);
+  const [first] = chosen;
+  const isInPlace = chosen.length === 1 && request.overwrite && ["", first?.[0].name].includes(request.target);
+  const rows = first !== undefined && isInPlace && request.alone !== true ? rowsTogether(view, first, all) : chosen;
+  const target = isInPlace ? "" : request.target;
   const described = rows.map((row) => describeRow(view, row));
-  return { ...RestoreTrashResponse.create(), ...(await begin(deps, { ...request, rows }, context)), rows: described };
+  const begun = await begin(deps, { ...request, rows, target }, context);
+  return { ...RestoreTrashResponse.create(), ...begun, rows: described };
 }
 
 /** The rows are of one kind. They were read before the transaction, which must check that they can still be restored. */

@@ -19,7 +19,7 @@ export type Row = readonly [NormalizedTrashItem, ...NormalizedTrashItem[]];
 /** Newest first. */
 export function rowsOf(items: readonly NormalizedTrashItem[]): readonly Row[] {
   const groups = Map.groupBy(newestFirst(items), (item) => {
-    const removalId = isVolumeItem(item) ? item.content.value.remover?.removalId : "";
+    const removalId = removalIdOf(item);
     return removalId ? [removalId, item.name, item.stack, kindOf(item), item.isPurging].join("\0") : item.id;
   });
   return [...groups.values()].flatMap((group): Row[] => {
@@ -30,6 +30,10 @@ export function rowsOf(items: readonly NormalizedTrashItem[]): readonly Row[] {
 
 export function roleOf(item: NormalizedTrashItem): Role {
   return (isVolumeItem(item) ? item.content.value.remover?.role : undefined) ?? Role.CURRENT;
+}
+
+export function removalIdOf(item: NormalizedTrashItem): string {
+  return (isVolumeItem(item) ? item.content.value.remover?.removalId : undefined) ?? "";
 }
 
 export function isReachable(view: ReadTx, { content }: VolumeItem): boolean {

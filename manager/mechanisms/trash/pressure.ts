@@ -58,6 +58,7 @@ function hasHomeElsewhere(view: ReadTx, { content: { value }, name }: VolumeItem
     .some(
       ({ content: { value: other }, isPurging }) =>
         !isPurging &&
+        other.cause === value.cause &&
         other.remover?.removalId === remover.removalId &&
         other.remover.role === Role.CURRENT &&
         view.nodes.get(other.nodeId)?.status.state === NodeStatus_State.READY,

@@ -77,7 +77,7 @@ export function addBackupCommands(command: Command, context: Context): void {
         'Go back to the last snapshot or backup before this time (10m, 03:12, "yesterday 14:00") or to a snapshot ID; stops the tasks meanwhile',
       ).conflicts(["backup", "cancel", "test"]),
     )
-    .option("--alone", "With --at, leave the other volumes that its services write to as they are")
+    .option("--alone", "With --at or --trash, leave the other volumes that its services write to as they are")
     .option("--backup <string>", "ID of the backup (default: the newest)")
     .addOption(new Option("--trash <string>", 'ID from "trash ls" to restore instead').conflicts(NOT_WITH_TRASH))
     .option("--from <string>", "Backup destination (default: any)")
@@ -97,7 +97,8 @@ export function addBackupCommands(command: Command, context: Context): void {
     .option("-d, --detach", "Exit without waiting for the restore")
     .action(async (name: string | undefined, words: readonly string[], options: TestOptions) => {
       const given = { ...options, command: words };
-      if (options.alone === true && options.at === undefined) throw invalid("--alone needs --at");
+      if (options.alone === true && (options.at ?? options.trash) === undefined)
+        throw invalid("--alone needs --at or --trash");
       if (isTest(given)) return testRestore(context, name, given);
       if (name === undefined || options.trash === undefined) return restore(context, name, options);
       const { restoreTrashed } = await import("../../trash.ts");

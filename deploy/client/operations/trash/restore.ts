@@ -15,6 +15,8 @@ export interface TrashRestoreRequest extends Omit<RestoreSettings, "from">, Omit
   readonly as?: string | undefined;
   /** Rejects anything but a volume. */
   readonly onlyVolume?: boolean;
+  /** With `overwrite`, leaves the volumes that are written together with it as they are. */
+  readonly alone?: boolean;
 }
 
 export type TrashRestoreProgress =
@@ -27,12 +29,12 @@ export async function restoreFromTrash(
   request: TrashRestoreRequest,
   onProgress: OnProgress<TrashRestoreProgress>,
 ): Promise<readonly TrashRow[]> {
-  const { as: target = "", onlyVolume = false, overwrite = false, ref, stop = false } = request;
+  const { alone, as: target = "", onlyVolume = false, overwrite = false, ref, stop = false } = request;
   // In the call, an empty name means the item's own.
   if (request.as === "") throw invalid("the name to restore to is empty");
   const control = await client.control();
   const call = { signal: client.signal, timeoutMs: LONG_TIMEOUT_MS };
-  const response = await control.restoreTrash({ ref, target, overwrite, stop, onlyVolume }, call);
+  const response = await control.restoreTrash({ ref, target, overwrite, stop, onlyVolume, alone }, call);
   const { restores, rows, warnings } = response;
   onProgress({ kind: "selected", rows });
   reportLabeled(onProgress, warnings);

@@ -70,7 +70,7 @@ function noInstant(
 }
 
 /** The volume, and then those that its services write to, and theirs in turn. */
-function volumesWrittenWith(view: ReadTx, volume: string): readonly string[] {
+export function volumesWrittenWith(view: ReadTx, volume: string): readonly string[] {
   const names = new Set([volume]);
   for (const name of names) {
     if (names.size > REWOUND_VOLUMES_MAX) break;

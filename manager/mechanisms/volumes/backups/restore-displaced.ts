@@ -31,13 +31,14 @@ export function markDisplaced(
   copies: readonly NormalizedVolumeCopy[],
 ): void {
   const markedRemoval = {
-    remover: Remover.create({ ...removerOf(restore), removalId: restore.id }),
+    remover: Remover.create({ ...removerOf(restore), removalId: restore.groupId || restore.id }),
     skipsTrash: false,
   };
   for (const copy of copies.flatMap(({ id }) => tx.volumes.get(id) ?? []))
     tx.volumes.update({ ...copy, expiryId: restore.id, markedRemoval, stale: true, homeOf: [], inConflict: false });
 }
 
-export function removerOf({ author = "", byDeployer = false }: NormalizedVolumeRestore): Remover {
-  return Remover.create({ author, isDeployer: byDeployer });
+/** The group's ID lets a later restore bring back together what the group displaced. */
+export function removerOf({ author = "", byDeployer = false, groupId }: NormalizedVolumeRestore): Remover {
+  return Remover.create({ author, isDeployer: byDeployer, removalId: groupId });
 }

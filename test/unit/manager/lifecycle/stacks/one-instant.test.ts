@@ -3,11 +3,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { planScratch } from "../../../../../manager/features/one-off/scratch/plan.ts";
-import { isRestoringVolume } from "../../../../../manager/mechanisms/volumes/backups/restores.ts";
+import { endVolumeRestore, isRestoringVolume } from "../../../../../manager/mechanisms/volumes/backups/restores.ts";
+import { TrashedVolume_Cause as Cause } from "../../../../../proto/gen/trashed-volumes.ts";
 import { EarlierData } from "../../../../../proto/gen/one-off.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { DATA, RewindCluster, sized, withImage } from "../../../../support/clusters/rewind-cluster.ts";
 import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
+import { reportTrash, trashEntry } from "../../../../support/manager/trash-reports.ts";
 
 const LOG = "shop_files";
 const SHARED = "aaaaaaaaaaaa";
@@ -104,6 +106,45 @@ test("volume restore --at fails without a shared snapshot of about that time, ex
   await restore("--at 0s --as old");
   await restore("--at 0s --alone");
   assert.deepEqual(restoresOf(cluster), [`old ${own}`, `${DATA} ${own}`]);
+});
+
+test("volume restore --trash takes along what the same restore displaced, and fails if that is gone", async () => {
+  const { cluster } = await withThinnedHistories();
+  const latest = "d".repeat(12);
+  for (const volume of [DATA, LOG]) cluster.takeSnapshot(volume, { id: latest });
+  const displaced = new Map<string, Parameters<typeof trashEntry>[2]>();
+  cluster.fault = ({ remover, volume, work }) => {
+    if (work?.$case === "activate") displaced.set(volume, { remover, cause: Cause.REPLACED, ageMs: 1_000 });
+    return undefined;
+  };
+  await cluster.tsswarm(`volume restore ${DATA} --at ${latest} --detach`);
+  cluster.until(restored(cluster));
+  cluster.settle(30_000);
+  const data = trashEntry(1, DATA, displaced.get(DATA));
+  const unrelated = trashEntry(2, LOG, { cause: Cause.REPLACED, remover: { removalId: "other" } });
+  const undo = async (flags = "") => {
+    const [{ id }] = cluster.view.trashItems.byName(DATA);
+    const { err } = await cluster.tsswarm(`volume restore ${DATA} --trash ${id} --overwrite --stop --detach${flags}`);
+    const begun = cluster.view.volumeRestores.all().filter(isRestoringVolume);
+    for (const each of begun) cluster.commit((tx) => endVolumeRestore(tx, each, { error: "cancelled", now: tx.atMs }));
+    const sources = begun.map(({ source, volume }) => `${volume} ${Number(source?.data?.value)}`);
+    return { err, sources: sources.sort(), groups: new Set(begun.map(({ groupId }) => groupId)) };
+  };
+  reportTrash(cluster, cluster.homeId, [data, unrelated]);
+  const rejected = await undo();
+  assert.match(rejected.err, /nothing was changed, .* together with shop_files, .* add --alone/);
+  assert.deepEqual(rejected.sources, []);
+  // A node that restarts during the restore adds an entry twice.
+  const logs = [3, 4].map((number) => trashEntry(number, LOG, { ...displaced.get(LOG), ageMs: 10 - number }));
+  reportTrash(cluster, cluster.homeId, [data, unrelated, ...logs]);
+  const { groups, sources } = await undo();
+  assert.deepEqual([sources, groups.size, groups.has("")], [[`${DATA} 1`, `${LOG} 4`], 1, false]);
+  assert.deepEqual((await undo(" --alone")).sources, [`${DATA} 1`]);
+  assert.deepEqual((await undo(" --as shop_old")).sources, ["shop_old 1"]);
+  reportTrash(cluster, cluster.homeId, [trashEntry(5, DATA), trashEntry(6, LOG)]);
+  assert.match((await undo()).err, /together with shop_files, which the trash has too: run "tsswarm down"/);
+  reportTrash(cluster, cluster.homeId, [trashEntry(5, DATA)]);
+  assert.deepEqual((await undo()).sources, [`${DATA} 5`]);
 });
 
 test("a plain volume must match only if a database server writes to it", async () => {
