@@ -261,11 +261,11 @@ static int listen_on(unsigned int port) {
 static void start_draining(int *listener, int64_t now) {
     /* Accept the backlog first, because closing the listener would reset those connections. */
     accept_all(*listener);
-    printf("draining %zu connections\n", connection_count);
-    fflush(stdout);
     draining = true;
     close(*listener);
     *listener = -1;
+    printf("draining %zu connections\n", connection_count);
+    fflush(stdout);
     for (size_t i = 0; i < connection_count; i++)
         if (!connections[i]->responding && connections[i]->input_length == 0)
             connections[i]->end_ms = now + LINGER_MS;
