@@ -196,7 +196,7 @@ function nothingAt({ at, home, missing, points, volume }: Failure): SwarmError {
   const [oldest] = points.toSorted((a, b) => timeOf(a) - timeOf(b));
   if (home === undefined && oldest === undefined && missing.length === 0)
     return notFound(`no node has volume ${volume}, and it has no backups: see "tsswarm trash ls"`);
-  const isPlain = home !== undefined && (home.disk?.capacityBytes ?? 0) === 0;
+  const isPlain = home?.reported === true && (home.disk?.capacityBytes ?? 0) === 0;
   const text = [
     `volume ${volume} has no ${isPlain ? "" : "snapshot or "}backup from ${printUtc(at)} or earlier`,
     ...(missing.length === 0 ? [] : [` within reach (${missing.join("; ")})`]),

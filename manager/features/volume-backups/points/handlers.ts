@@ -25,6 +25,9 @@ export async function listVolumeHistory(
   const backups = `"tsswarm volume backups ${volume}"`;
   if (homes.length === 0) throw notFound(`no node has volume ${volume}: see "tsswarm trash ls" and ${backups}`);
   const histories = (await Promise.all(homes.map((home) => historiesOf(deps, { view, home }, signal)))).flat();
+  // Only the node's report tells whether a new volume has a size.
+  if (histories.length === 0 && homes.some(({ reported }) => !reported))
+    throw preconditionError(`volume ${volume} is new, and its node has yet to report it: try again in a few seconds`);
   if (histories.length === 0)
     throw preconditionError(`${noSnapshotsText(volume)}; ${backups} lists what it can be restored from`);
   const all = histories
