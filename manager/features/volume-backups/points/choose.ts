@@ -62,7 +62,7 @@ export async function chooseRestorePoint(
 
   const spacingMs = spacingAt(at, nowMs);
   const snapshot = nearestSnapshot(snapshots, { at, home, spacingMs });
-  const isNear = (point: RestorePoint): boolean => at - timeOf(point) <= 2 * spacingMs;
+  const isNear = (point: RestorePoint): boolean => isShortlyBefore(point, { at, nowMs });
   // The home takes a snapshot whenever its data has changed, so however old one is, it lasts until the next.
   const isHomes = snapshot !== undefined && snapshot.copy.id === home?.id;
   const isExact = isHomes && timeOf(snapshot) >= epochOf(snapshot.copy) * 1_000;
@@ -113,8 +113,13 @@ export async function snapshotPointsOf(
   return { selection, home, snapshots, unreached: histories.flatMap(({ problem }) => problem ?? []) };
 }
 
+/** Whether the point is at most two snapshots of that age before `at`. */
+export function isShortlyBefore(point: RestorePoint, { at, nowMs }: Readonly<Record<"at" | "nowMs", UnixMs>>): boolean {
+  return at - timeOf(point) <= 2 * spacingAt(at, nowMs);
+}
+
 /** How far apart the snapshots of that age are. */
-export function spacingAt(at: UnixMs, nowMs: UnixMs): number {
+function spacingAt(at: UnixMs, nowMs: UnixMs): number {
   return nowMs - at < HOUR_MS ? MINUTE_MS : HOUR_MS;
 }
 

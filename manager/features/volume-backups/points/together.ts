@@ -13,7 +13,7 @@ import { currentCopies } from "../../../mechanisms/volumes/backups/source.ts";
 import { type VolumeOwner, ownersOf } from "../../../mechanisms/volumes/backups/users.ts";
 import { nextTaskOf } from "../../../mechanisms/volumes/uses.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
-import { type PointDeps, type RestorePoint, describePoint, snapshotPointsOf, spacingAt } from "./choose.ts";
+import { type PointDeps, type RestorePoint, describePoint, isShortlyBefore, snapshotPointsOf } from "./choose.ts";
 import { noSharedSnapshotText, sharedSnapshotId } from "./instant.ts";
 import { type Selection, selectedCopy } from "./snapshots.ts";
 
@@ -49,8 +49,7 @@ export async function pointsTogether(
     const points = lists.flatMap((list) => list.find(({ snapshot }) => snapshot.id === id) ?? []);
     const [shared] = points;
     // Going much further back would lose writes that the user expects to keep.
-    if (shared !== undefined && untilMs - shared.backup.createdAtMs <= 2 * spacingAt(untilMs, deps.clock.now()))
-      return points;
+    if (shared !== undefined && isShortlyBefore(shared, { at: untilMs, nowMs: deps.clock.now() })) return points;
     throw noInstant(names, { shared, unreached: found.flatMap(({ unreached }) => unreached) });
   } catch (error) {
     if (!isSwarmError(error, "FailedPrecondition", "PermissionDenied")) throw error;
