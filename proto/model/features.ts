@@ -116,6 +116,20 @@ export const DATA_FROM: Feature = {
   otherwise: "refuse",
 };
 
+/** An older standby would grant such a lease for one volume, and could not tell whether it may take over. */
+export const GROUP_FAILOVER: Feature = {
+  level: 5,
+  what: "short leases and the failover of a group",
+  fields: [
+    "VolumeJob.work.lease.others",
+    "VolumeJob.work.lease.isShort?",
+    "VolumeJob.work.expireLease",
+    "VolumeJob.work.replicate.group",
+    "VolumeJob.status.isBehind?",
+  ],
+  otherwise: "refuse",
+};
+
 /** A feature that code refers to (`tx.allows`, `tx.require`) is exported above and must be listed here too. */
 export const FEATURES: readonly Feature[] = [
   MIGRATED_LEVEL,
@@ -128,6 +142,7 @@ export const FEATURES: readonly Feature[] = [
   TRASH,
   RELEASE_SNAPSHOTS,
   DATA_ROLLBACK,
+  GROUP_FAILOVER,
   // If an older manager drops them, a rollback with data only has less to choose its snapshots by.
   {
     level: 5,

@@ -48,7 +48,7 @@ export const volumeJob: Mask<Jobs.VolumeJob> = maskOf<Jobs.VolumeJob>()(
         : work;
     },
     status: maskOf<Jobs.VolumeJobStatus>()(
-      ["state", "doneBytes", "totalBytes", "changedAtMs", "snapshotId", "repositoryTrouble"],
+      ["state", "doneBytes", "totalBytes", "changedAtMs", "snapshotId", "repositoryTrouble", "isBehind"],
       {
         error: hiddenText,
         why: reasonMask,

@@ -38,7 +38,7 @@ export function planProtection(tx: ReadTx, home: NormalizedVolumeCopy, stalls: S
   // loss changes.
   const isAbsent = node !== undefined && node.status.state !== NodeStatus_State.READY && !shuttingDown;
   const maxLossMs = isAbsent && lease?.work?.$case === "lease" ? lease.work.value.maxLossMs : desiredMs;
-  const work = { $case: "lease", value: { epoch: epochOf(home), maxLossMs } } as const;
+  const work = { $case: "lease", value: { epoch: epochOf(home), maxLossMs, others: [] } } as const;
   const isSame = lease !== undefined && equalValues(lease.work, work);
   const kept = isSame && !isFinished(lease) && (isAbsent || lease.nodeId === standby?.id) ? lease : undefined;
   const delay = whyWritersUnknown(tx) ?? copyChangeOf(tx, home.name, ["move"])?.summary;

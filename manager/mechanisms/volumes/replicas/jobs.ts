@@ -69,7 +69,10 @@ export function desiredJobs(
         phase > VolumeMove_Phase.PREPARING && phase < VolumeMove_Phase.STARTING && volumes.includes(home.name),
     )?.targetNodeId;
   const { nodeIds, recheckAtMs } = placeVolumeReplicas(tx, { home, options, jobs, moveTargetId }, stalls);
-  const work = { $case: "replicate", value: { lineage: lineageOf(home), epoch: epochOf(home), intervalMs } } as const;
+  const work = {
+    $case: "replicate",
+    value: { lineage: lineageOf(home), epoch: epochOf(home), intervalMs, group: [] },
+  } as const;
   const replicate = nodeIds.map((nodeId) => ({ ...own, nodeId, peerNodeId: home.nodeId, work }));
   return { jobs: [...resize, ...replicate], recheckAtMs };
 }
