@@ -1,6 +1,6 @@
 // Describes a feature of stored objects, and detects it in an object.
 
-import type { ServiceSpec } from "../gen/specs.ts";
+import type { ServiceSpec, TaskSpec } from "../gen/specs.ts";
 
 export interface Feature {
   /** The lowest level that supports the feature. */
@@ -19,6 +19,8 @@ export interface Feature {
   readonly word?: { readonly list: string; readonly pattern: RegExp };
   /** Instead of `fields`: any other new value in a service spec. Only with "refuse". */
   readonly isUsedBy?: (spec: ServiceSpec) => boolean;
+  /** The same for a task spec, which `onNodes` needs. */
+  readonly isUsedByTask?: (spec: TaskSpec) => boolean;
   /**
    * What happens while the feature cannot be stored:
    * - "refuse": the write fails with an error.
@@ -98,8 +100,9 @@ export class FeatureFinder {
   }
 }
 
-function placesOf({ fields, isUsedBy, word }: Feature): readonly string[] {
+function placesOf({ fields, isUsedBy, isUsedByTask, word }: Feature): readonly string[] {
   if (isUsedBy !== undefined) return ["ServiceSpec"];
+  if (isUsedByTask !== undefined) return ["TaskSpec"];
   return word === undefined ? fields : [word.list];
 }
 
@@ -141,8 +144,9 @@ function collect(value: unknown, tree: PathTree, found: Feature[]): void {
 
 function isSet(part: unknown, { form }: Step, feature: Feature): boolean {
   if (part === undefined) return false;
-  const { isUsedBy, word } = feature;
+  const { isUsedBy, isUsedByTask, word } = feature;
   if (isUsedBy !== undefined) return isUsedBy(part as ServiceSpec);
+  if (isUsedByTask !== undefined) return isUsedByTask(part as TaskSpec);
   if (word !== undefined) return [part as string | readonly string[]].flat().some((text) => word.pattern.test(text));
   return form === "optional" || !isDefault(part);
 }

@@ -6,6 +6,7 @@ import { type Feature, FeatureFinder } from "./feature-finder.ts";
 import { LEVEL } from "./levels.ts";
 import { MIGRATED_LEVEL } from "./migrated.ts";
 import { LIMITED_VIEWERS } from "./users/stacks.ts";
+import { FAILOVER_FEATURES } from "./volume/failover-features.ts";
 import { sizedOptionsOf } from "./volume/sized.ts";
 
 const SHARED_STORAGE: Feature = {
@@ -143,6 +144,7 @@ export const FEATURES: readonly Feature[] = [
   RELEASE_SNAPSHOTS,
   DATA_ROLLBACK,
   GROUP_FAILOVER,
+  ...FAILOVER_FEATURES,
   // If an older manager drops them, a rollback with data only has less to choose its snapshots by.
   {
     level: 5,

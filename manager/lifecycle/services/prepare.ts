@@ -96,7 +96,7 @@ export function checkAgainstCluster(
   checkHostSysctls(view, spec, before?.spec);
   checkVolumeSizes(view, spec, before);
   checkVolumeOptions(view, spec, before);
-  checkFailover(view, spec, before?.spec);
+  checkFailover(view, spec, before);
   checkNotSplit(view, { before, spec });
   if (before === undefined) return;
   checkNoCopyDropped(view, before, spec);

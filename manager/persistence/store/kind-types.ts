@@ -115,6 +115,8 @@ export interface Types {
       readonly byVolume: string;
       /** By the names of the services that it follows. */
       readonly byFollowed: string;
+      /** The key is one of `failoverGroupsOf`. */
+      readonly byFailoverGroup: string;
       /** By the networks on which the service has virtual IPs. */
       readonly byNetwork: string;
     };

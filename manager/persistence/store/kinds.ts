@@ -58,6 +58,7 @@ import { Mount_Type } from "../../../proto/gen/specs.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
 import { isDown } from "../../../proto/model/node.ts";
 import { isOneOff } from "../../../proto/model/service/one-off.ts";
+import { failoverGroupsOf } from "../../../proto/model/volume/failover-group.ts";
 import { dataSourceOf, storageKindOf } from "../../../proto/model/volume/storage.ts";
 import type { Types } from "./kind-types.ts";
 
@@ -204,6 +205,10 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
       }),
       byFollowed: byEach({
         keyOf: ({ pendingDelete, spec }) => (pendingDelete ? [] : followedNames(spec.name, spec.task.placement)),
+        isSame: (a, { b }) => a.spec === b.spec && a.pendingDelete === b.pendingDelete,
+      }),
+      byFailoverGroup: byEach({
+        keyOf: ({ pendingDelete, spec }) => (pendingDelete ? [] : failoverGroupsOf(spec)),
         isSame: (a, { b }) => a.spec === b.spec && a.pendingDelete === b.pendingDelete,
       }),
       byDnsName: {

@@ -39,8 +39,3 @@ export interface Grant {
 export function deadlineOf({ sentMs, snapshotMs }: Grant, maxLossMs: number): number {
   return Math.min(sentMs + LEASE_MS, snapshotMs + maxLossMs * (1 - DRIFT) - GUARD_DELAY_MS);
 }
-
-/** Leaves time for one interval, for a slow transfer, and for disarming. */
-export function leastMaxLossMs(replicaIntervalMs: number): number {
-  return 2 * replicaIntervalMs + LEASE_MS;
-}

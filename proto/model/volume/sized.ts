@@ -1,16 +1,23 @@
-// Parses the local driver's options `size`, `replicas`, `replica-interval`, `failover-max-loss` and `snapshots`. A volume
-// with a size is a btrfs file system in a preallocated file.
+// Parses the local driver's options `size`, `replicas`, `replica-interval`, `failover-max-loss`, `failover-group` and
+// `snapshots`. A volume with a size is a btrfs file system in a preallocated file.
 
 import { type SwarmError, invalid, unlessInvalid } from "../../base/errors.ts";
 import { parseBytes, parseDuration, printBytes, printDuration } from "../../base/units.ts";
 import { type Mount, Mount_Type } from "../../gen/specs.ts";
-import { leastMaxLossMs } from "./lease.ts";
 
 type Options = Readonly<Record<string, string>>;
 
-/** It belongs to a service's mount. Volumes and backups do not store it. */
+/** These two belong to a service's mount. Volumes and backups do not store them. */
 export const FAILOVER_OPTION = "failover-max-loss";
-export const SIZED_OPTIONS: readonly string[] = ["size", "replicas", "replica-interval", FAILOVER_OPTION, "snapshots"];
+export const FAILOVER_GROUP_OPTION = "failover-group";
+export const SIZED_OPTIONS: readonly string[] = [
+  "size",
+  "replicas",
+  "replica-interval",
+  FAILOVER_OPTION,
+  FAILOVER_GROUP_OPTION,
+  "snapshots",
+];
 
 /** A little more than mkfs.btrfs needs. */
 export const CAPACITY_BYTES_MIN: number = 128 * 2 ** 20;
@@ -18,8 +25,11 @@ export const CAPACITY_BYTES_MIN: number = 128 * 2 ** 20;
 export const CAPACITY_BYTES_MAX: number = 15 * 2 ** 40;
 export const VOLUME_REPLICAS_MAX = 5;
 export const REPLICA_INTERVAL_DEFAULT_MS = 60_000;
-export const REPLICA_INTERVAL_MIN_MS = 10_000;
+export const REPLICA_INTERVAL_MIN_MS = 2_000;
 export const REPLICA_INTERVAL_MAX_MS = 86_400_000;
+export const MAX_LOSS_MIN_MS = 15_000;
+/** The part of the maximum loss that the lease needs. The rest is for one interval and one transfer. */
+const LEASE_ALLOWANCE_MS = 11_000;
 const MAX_LOSS_MAX_MS = 3 * REPLICA_INTERVAL_MAX_MS;
 
 /** The names of the stored fields are those of VolumeDisk. */
@@ -49,6 +59,7 @@ export function sizedOptions(options: Options): SizedOptions | undefined {
   const { snapshots = "true" } = options;
   if (snapshots !== "true" && snapshots !== "false")
     throw invalidOption({ key: "snapshots", text: snapshots }, "true or false");
+  checkGroup(options);
   const stored = {
     capacityBytes: parseCapacity(size),
     replicas: replicas === undefined ? 1 : parseReplicas(replicas),
@@ -58,8 +69,16 @@ export function sizedOptions(options: Options): SizedOptions | undefined {
 }
 
 /** The options of a service's mount that its volume is created with. */
-export function storedOptions({ [FAILOVER_OPTION]: _, ...stored }: Options): Options {
+export function storedOptions({ [FAILOVER_OPTION]: _, [FAILOVER_GROUP_OPTION]: __, ...stored }: Options): Options {
   return stored;
+}
+
+/** How often the volume is replicated: at its own interval, or as often as its maximum loss requires. */
+export function effectiveIntervalMs({
+  maxLossMs = Infinity,
+  replicaIntervalMs,
+}: Pick<SizedOptions, "maxLossMs" | "replicaIntervalMs">): number {
+  return Math.min(replicaIntervalMs, Math.floor((maxLossMs - LEASE_ALLOWANCE_MS) / 2));
 }
 
 /** Whether a volume with a size and these options gets a snapshot each minute. */
@@ -69,7 +88,12 @@ export function takesSnapshots({ snapshots }: Options): boolean {
 
 /** Whether the mount requests automatic failover. */
 export function failsOver(mount: Mount): boolean {
-  return sizedOptionsOf(mount)?.maxLossMs !== undefined;
+  return FAILOVER_OPTION in mount.volumeOptions && sizedOptionsOf(mount) !== undefined;
+}
+
+/** The name that links the mount's volume to others of its stack, so that they fail over together. */
+export function failoverGroupOf(mount: Mount): string | undefined {
+  return failsOver(mount) ? mount.volumeOptions[FAILOVER_GROUP_OPTION] : undefined;
 }
 
 /** Like `sizedOptions`, for a mount that has been validated. A plugin's options mean something else. */
@@ -118,16 +142,25 @@ function parseInterval(text: string): number {
   throw invalidOption({ key: "replica-interval", text }, `a duration ${range}, such as 60s`);
 }
 
-function parseMaxLoss(text: string, { replicaIntervalMs, replicas }: SizedOptions): number {
+function parseMaxLoss(text: string, { replicas }: SizedOptions): number {
   if (replicas < 2) throw invalid(`option ${FAILOVER_OPTION} needs a replica to fail over to: add replicas=2`);
   const ms = unlessInvalid(() => parseDuration(text)) ?? 0;
-  const leastMs = leastMaxLossMs(replicaIntervalMs);
-  if (ms >= leastMs && ms <= MAX_LOSS_MAX_MS) return Math.floor(ms);
-  const range = `from ${printDuration(leastMs)} to ${printDuration(MAX_LOSS_MAX_MS)}`;
-  throw invalidOption(
-    { key: FAILOVER_OPTION, text },
-    `a duration ${range}; the minimum is twice the replica-interval of ${printDuration(replicaIntervalMs)}, plus ${printDuration(leastMaxLossMs(0))}`,
-  );
+  if (ms >= MAX_LOSS_MIN_MS && ms <= MAX_LOSS_MAX_MS) return Math.floor(ms);
+  const range = `from ${printDuration(MAX_LOSS_MIN_MS)} to ${printDuration(MAX_LOSS_MAX_MS)}`;
+  throw invalidOption({ key: FAILOVER_OPTION, text }, `a duration ${range}, such as 30s`);
+}
+
+function checkGroup({ [FAILOVER_GROUP_OPTION]: text, [FAILOVER_OPTION]: maxLoss }: Options): void {
+  if (text === undefined) return;
+  if (maxLoss === undefined)
+    throw invalid(
+      `option ${FAILOVER_GROUP_OPTION} needs the option ${FAILOVER_OPTION}, such as ${FAILOVER_OPTION}=30s`,
+    );
+  if (!/^[a-z\d][\w.-]{0,127}$/i.test(text))
+    throw invalidOption(
+      { key: FAILOVER_GROUP_OPTION, text },
+      'a name of up to 128 letters, digits, "_", "." and "-" that starts with a letter or digit',
+    );
 }
 
 function invalidOption({ key, text }: { readonly key: string; readonly text: string }, expected: string): SwarmError {

@@ -10,6 +10,7 @@ import { peakReplicas } from "../service/autoscale.ts";
 import { type TemplateContext, renderTemplate, isTemplate, isWithin, templateFieldsOf } from "../task/template.ts";
 import { isPlugin } from "./drivers.ts";
 import { hasLocalDevice, isFileServerType, isHostPath, localDeviceOf } from "./host-path.ts";
+import { failoverGroupOf, failsOver } from "./sized.ts";
 
 /**
  * - local: a named volume in a directory of the node.
@@ -116,9 +117,17 @@ export function declaredMount({ task }: Pick<NormalizedServiceSpec, "task">, mou
 
 /** Whether all of the service's tasks use the volume's one home. A service's own policy `empty` overrides that. */
 export function isSingleCopy(spec: NormalizedServiceSpec, mount: Mount): boolean {
-  if (declaredMount(spec, mount).volumeSingleCopy !== true) return false;
+  const declared = declaredMount(spec, mount);
+  if (declared.volumeSingleCopy !== true && !impliesSingleCopy(spec, declared)) return false;
   if (spec.onVolumeUnavailable === VolumePolicy.EMPTY) return false;
   return !isGlobal(spec) && isOnNode(declaredMount(spec, mount));
+}
+
+/** Only a volume's home can fail over, so replicas that share a volume with automatic failover all use that copy. */
+export function impliesSingleCopy(spec: NormalizedServiceSpec, mount: Mount): boolean {
+  if (!failsOver(mount) || (mount.readOnly && failoverGroupOf(mount) === undefined)) return false;
+  const isReplicated = spec.mode.$case === "replicated" && !isSingleReplica(spec);
+  return isReplicated && mount.volumePerNode !== true && !isPerSlot(mount) && !isPerNode(mount);
 }
 
 export function hasSingleCopy(spec: NormalizedServiceSpec): boolean {

@@ -1,5 +1,5 @@
-// Finds the slots that belong on one node, because they share a local volume or follow each other, directly or through
-// others. Read-only.
+// Finds the slots that belong on one node, because they share a local volume or a failover group or follow each other,
+// directly or through others. Read-only.
 
 import { followedNames } from "../../../../proto/model/service/placement.ts";
 import { cached } from "../../../../proto/base/cached.ts";
@@ -17,6 +17,7 @@ import { slotOfVolume } from "../backups/users.ts";
 import { type ServiceSlot, slotsOf } from "../placement/slots.ts";
 import { storedHomeOf } from "../requirements.ts";
 import { affectsPlacement, nextTaskOf, usesOf } from "../uses.ts";
+import { groupMatesOf } from "./failover-group.ts";
 
 /** No further links are followed once a group has this many slots. */
 const GROUP_SLOTS_MAX = 200;
@@ -59,7 +60,8 @@ export function linkedSlots(
     const volumes = usesOf(service, nextTaskOf(service, slot)).flatMap((use) => (seen.has(use.name) ? [] : use.name));
     for (const volume of volumes) seen.add(volume);
     const sharers = volumes.flatMap((volume) => sharersOf(tx, { service, upcoming }, volume));
-    for (const other of [...partners.flatMap((each) => slotsOf(tx, each)), ...sharers])
+    const mates = groupMatesOf(tx, { service, slot }, upcoming);
+    for (const other of [...partners.flatMap((each) => slotsOf(tx, each)), ...sharers, ...mates])
       if (!group.has(keyOf(other))) group.set(keyOf(other), other);
   }
   return [...group.values()].slice(0, GROUP_SLOTS_MAX);

@@ -4,6 +4,7 @@ import { isFixedPort } from "../../../../proto/model/network/port.ts";
 import type { NormalizedService, NormalizedTask } from "../../../../proto/model/objects.ts";
 import { isJob } from "../../../../proto/model/service/mode.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
+import { failoverGroupsOf } from "../../../../proto/model/volume/failover-group.ts";
 import { withArrivals } from "../../placement/arrivals.ts";
 import { isDesired } from "../../placement/followers.ts";
 import type { NodeLoad } from "../../placement/node-load.ts";
@@ -61,7 +62,9 @@ export function whyCannotJoin(
   return whyNoRoom(tx, load, [...absent.map((each) => plannedTask(each, nodeId)), own]);
 }
 
-function hasLinks(tx: ReadTx, { id, spec: { task } }: NormalizedService): boolean {
+function hasLinks(tx: ReadTx, { id, spec }: NormalizedService): boolean {
+  const { task } = spec;
+  if (failoverGroupsOf(spec).length > 0) return true;
   const users = task.container.mounts.flatMap(({ source }) => tx.services.byVolume(source));
   return (
     task.placement.follows.length > 0 || task.placement.beside !== undefined || users.some((user) => user.id !== id)

@@ -1,5 +1,6 @@
 // Finds what must move together: a task needs all its volumes on one node, and services that share a volume need the
-// same copy. Followers and the services that they follow go along, with their own volumes.
+// same copy. Followers and the services that they follow go along, with their own volumes, and so does the rest of a
+// failover group.
 
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../../../proto/model/objects.ts";
 import { replicasOf } from "../../../../proto/model/service/mode.ts";
@@ -11,6 +12,8 @@ import { liveServices } from "../../../persistence/store/lookups.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { isAdmitted } from "../admission.ts";
 import { copyId, copyOn } from "../copies.ts";
+import { groupMatesOf } from "../links/failover-group.ts";
+import { hasOneSlot } from "../placement/slots.ts";
 import { requirementsOf } from "../requirements.ts";
 import { nextTaskOf, usesOf } from "../uses.ts";
 
@@ -45,7 +48,10 @@ export function groupsOn(tx: ReadTx, source: NormalizedNode): (names: readonly s
     // A set's iteration includes the values that are added meanwhile.
     for (const name of volumes) {
       for (const member of all.filter((each) => each.names.includes(name))) {
-        for (const joined of [member, ...partnersOf(tx, member.service).flatMap(membersFor)]) {
+        const mates = groupMatesOf(tx, member).flatMap(({ service, slot }) =>
+          all.filter((each) => each.service.id === service.id && (each.slot === slot || hasOneSlot(service))),
+        );
+        for (const joined of [member, ...mates, ...partnersOf(tx, member.service).flatMap(membersFor)]) {
           members.add(joined);
           for (const other of joined.names) volumes.add(other);
         }

@@ -51,6 +51,7 @@ const service = (parts: object): Call[] => {
 };
 const container = (parts: object): Call[] => service({ task: { container: parts } });
 const mount = (parts: object): Call[] => container({ mounts: [{ type: Mount_Type.VOLUME, ...parts }] });
+const FAILOVER = { size: "1G", replicas: "2", "failover-max-loss": "5m" };
 
 /** The requests that ask for each feature. */
 const REQUESTS: Record<string, Call[]> = {
@@ -82,6 +83,13 @@ const REQUESTS: Record<string, Call[]> = {
   "the trash": [["updateCluster", { spec: { trashPeriodMs: 1_000 } }]],
   "protecting a stack": [["deployStack", { part: { isProtected: true } }]],
   "the volume option snapshots": mount({ volumeOptions: { size: "1G", snapshots: "false" } }),
+  "the volume option failover-group": mount({ volumeOptions: { ...FAILOVER, "failover-group": "shop" } }),
+  "such a short replica-interval or failover-max-loss": mount({
+    volumeOptions: { ...FAILOVER, "failover-max-loss": "15s" },
+  }),
+  "automatic failover with several volumes or replicas": container({
+    mounts: ["data", "wal"].map((source) => ({ type: Mount_Type.VOLUME, source, volumeOptions: FAILOVER })),
+  }),
   "the mount option per-node": mount({ volumePerNode: true }),
   "multi-writer or single-copy on a bind mount": mount({ type: 0, volumeShared: true }),
 };
@@ -89,6 +97,7 @@ const REQUESTS: Record<string, Call[]> = {
 /** No client's request asks for these: a manager or an agent that supports them chooses to store them. */
 const NOT_REQUESTED = [
   MIGRATED_LEVEL.what,
+  "short leases and the failover of a group",
   "limits that nodes may ignore",
   "blocking metadata services",
   "a task that renews its volumes",
