@@ -15,6 +15,7 @@ import { WakeTimes } from "../../passes/wake-times.ts";
 import { isHome } from "../copies.ts";
 import { activationWrites } from "../epochs/activate.ts";
 import { createJob } from "../jobs.ts";
+import { isPausedByMove } from "../moves/protected-source.ts";
 import { promote } from "../replicas/promote.ts";
 import { promotionsOn } from "../replicas/promotion.ts";
 import { isLease, leaseOf } from "./leases.ts";
@@ -102,7 +103,8 @@ export class FailoverPass implements Pass {
 /** Does nothing until the standby has reported and any move has failed. Returns false if the transaction is full. */
 function failOver(tx: WriteTx, home: NormalizedVolumeCopy, protection: VolumeProtection, { limit, now }: Run): boolean {
   const standby = tx.nodes.get(protection.standbyNodeId);
-  const blocker = volumeBlocker(tx, { kind: "failover", volume: home.name, isAutomatic: true });
+  const overrides = isPausedByMove(tx, home) ? (["activation"] as const) : [];
+  const blocker = volumeBlocker(tx, { kind: "failover", volume: home.name, isAutomatic: true, overrides });
   if (standby === undefined || blocker !== undefined) return true;
   const promotions = promotionsOn(tx, [home], standby);
   for (const promotion of typeof promotions === "string" ? [] : promotions) {

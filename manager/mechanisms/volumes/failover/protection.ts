@@ -6,13 +6,13 @@ import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import type { VolumeProtection } from "../../../../proto/gen/volumes.ts";
 import { isDown, nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
-import { epochOf } from "../../../../proto/model/volume/epoch.ts";
 import { isFinished } from "../../../../proto/model/volume/jobs.ts";
 import { FAILOVER_AFTER_DAEMON_MS, FAILOVER_AFTER_MS } from "../../../../proto/model/volume/lease.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { whyWritersUnknown } from "../epochs/conflicts.ts";
+import { isPausedByMove, mayBeReturnedTo, servedEpochOf } from "../moves/protected-source.ts";
 import { desiredOptionsOf } from "../replicas/desired.ts";
 import type { DesiredJob } from "../replicas/desired-job.ts";
 import { leaseOf, notArmed } from "./leases.ts";
@@ -28,7 +28,7 @@ export interface Plan {
 
 export function planProtection(tx: ReadTx, home: NormalizedVolumeCopy, stalls: Stalls): Plan {
   const desiredMs = desiredOptionsOf(tx, home)?.maxLossMs;
-  if (desiredMs === undefined) return {};
+  if (desiredMs === undefined) return mayBeReturnedTo(tx, home) ? { kept: leaseOf(tx, home) } : {};
   const node = tx.nodes.get(home.nodeId);
   const shuttingDown = node?.description.shuttingDown === true;
   const choice = standbyFor(tx, home);
@@ -36,12 +36,13 @@ export function planProtection(tx: ReadTx, home: NormalizedVolumeCopy, stalls: S
   const lease = leaseOf(tx, home);
   // A home whose node is not ready cannot arm a new lease, so the stored one stays even if the standby or the maximum
   // loss changes.
-  const isAbsent = node !== undefined && node.status.state !== NodeStatus_State.READY && !shuttingDown;
+  const isAbsent = node !== undefined && node.status.state !== NodeStatus_State.READY;
   const maxLossMs = isAbsent && lease?.work?.$case === "lease" ? lease.work.value.maxLossMs : desiredMs;
-  const work = { $case: "lease", value: { epoch: epochOf(home), maxLossMs, others: [] } } as const;
+  const work = { $case: "lease", value: { epoch: servedEpochOf(tx, home), maxLossMs, others: [] } } as const;
   const isSame = lease !== undefined && equalValues(lease.work, work);
   const kept = isSame && !isFinished(lease) && (isAbsent || lease.nodeId === standby?.id) ? lease : undefined;
-  const delay = whyWritersUnknown(tx) ?? copyChangeOf(tx, home.name, ["move"])?.summary;
+  const change = copyChangeOf(tx, home.name, isPausedByMove(tx, home) ? ["move", "activation"] : ["move"]);
+  const delay = whyWritersUnknown(tx) ?? change?.summary;
   const before = home.protection;
   const disarmReason = kept?.armed === true ? "" : (before?.disarmReason ?? "");
   const unarmed = kept?.armed === true ? "" : notArmed(kept?.status.error || disarmReason);

@@ -23,6 +23,11 @@ export function shutdownMove(
   return newMove(found.group, { id: newId(), now, target: found.target });
 }
 
+/** Whether the home's host is shutting down, and only a failover can take the volume to another node. */
+export function isLeavingWithoutMove(tx: ReadTx, { name, protection }: NormalizedVolumeCopy): boolean {
+  return protection?.shuttingDown === true && copyChangeOf(tx, name) === undefined;
+}
+
 /** Whether a node that is shutting down should wait for such a move, which may not have been created yet. */
 export function awaitsShutdownMove(tx: ReadTx, node: NormalizedNode): boolean {
   const moving = tx.volumeMoves.bySource(node.id).flatMap((move) => (isBeforeCommit(move) ? move.volumes : []));

@@ -9,6 +9,7 @@ import { FAILOVER_MANAGERS_MIN } from "../../../../proto/model/volume/lease.ts";
 import { plainVolumeWarning } from "../../../../proto/model/volume/replica-health.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { whyBlocked } from "../epochs/blocked.ts";
+import { isPausedByMove } from "../moves/protected-source.ts";
 import { presumedUp } from "../moves/target.ts";
 import { whyCannotTakeOver } from "../placement/rule.ts";
 import { linkedHomes } from "../replicas/companions.ts";
@@ -64,13 +65,13 @@ function earlierClaims(
 }
 
 function whyNoFailover(tx: ReadTx, home: NormalizedVolumeCopy, node: NormalizedNode): string | undefined {
-  if (node.description.shuttingDown) return `its node ${nodeName(node)} was shut down on purpose`;
   if (restoreHoldOf(tx) !== undefined) return `the cluster's state is being restored: finish with ${APPLY_COMMAND}`;
   if (!home.reported || home.missing) return `its node ${nodeName(node)} does not report it`;
   if ((home.disk?.capacityBytes ?? 0) === 0) return plainVolumeWarning(home);
   const linked = linkedHomes(tx, home).find(({ id }) => id !== home.id);
   if (linked !== undefined)
     return `its services must stay with volume ${linked.name}, and only a single volume can fail over automatically: keep their data in one volume`;
+  const blocked = isPausedByMove(tx, home) ? undefined : whyBlocked(tx, home);
   // Managers are counted only while the home is up. If it is a dead manager, demoting it must not stop its failover.
-  return whyBlocked(tx, home) ?? (node.status.state === NodeStatus_State.READY ? whyTooFewManagers(tx) : undefined);
+  return blocked ?? (node.status.state === NodeStatus_State.READY ? whyTooFewManagers(tx) : undefined);
 }

@@ -5,7 +5,7 @@ import type { VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
 import { isDown } from "../../../../proto/model/node.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
-import { epochOf, lineageOf } from "../../../../proto/model/volume/epoch.ts";
+import { lineageOf } from "../../../../proto/model/volume/epoch.ts";
 import { isPrimary } from "../../../../proto/model/volume/replica-health.ts";
 import type { SizedOptions } from "../../../../proto/model/volume/sized.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
@@ -13,11 +13,16 @@ import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { isAdmitted } from "../admission.ts";
 import { isHome } from "../copies.ts";
 import { whyBlocked } from "../epochs/blocked.ts";
+import { isLeavingWithoutMove } from "../failover/shutdown.ts";
+import { isPausedByMove, servedEpochOf } from "../moves/protected-source.ts";
 import { VolumeNames } from "../names.ts";
 import { desiredOptionsOf, mountsWithoutHome } from "./desired.ts";
 import { placeVolumeReplicas } from "./placement.ts";
 import { volumeBlocker } from "../operations/sources.ts";
 import type { DesiredJob } from "./desired-job.ts";
+
+/** A host that shuts down waits until the standby has its last writes, which must not take a whole interval. */
+const LAST_WRITES_INTERVAL_MS = 2_000;
 
 export interface Source {
   readonly home: NormalizedVolumeCopy;
@@ -33,7 +38,8 @@ export function sourcesOf(tx: ReadTx, name: string): readonly Source[] {
   return tx.volumes.byName(name).flatMap((home) => {
     const node = tx.nodes.get(home.nodeId);
     if (node === undefined || !isPrimary(home) || (home.disk?.capacityBytes ?? 0) === 0) return [];
-    const options = whyBlocked(tx, home) === undefined ? desiredOptionsOf(tx, home) : undefined;
+    const isCurrent = whyBlocked(tx, home) === undefined || isPausedByMove(tx, home);
+    const options = isCurrent ? desiredOptionsOf(tx, home) : undefined;
     if (options === undefined) return [];
     // If a service has its own copy of the volume on each node, the volume gets no replicas. A replica cannot be
     // mounted, so it would keep that service's tasks off its node.
@@ -50,7 +56,8 @@ export function desiredJobs(
   { home, options }: Source,
   stalls: Stalls,
 ): { readonly jobs: readonly DesiredJob[]; readonly recheckAtMs: UnixMs } {
-  const { capacityBytes, replicaIntervalMs: intervalMs } = options;
+  const { capacityBytes } = options;
+  const intervalMs = isLeavingWithoutMove(tx, home) ? LAST_WRITES_INTERVAL_MS : options.replicaIntervalMs;
   const own = { volume: home.name, ownerId: home.id };
   const isLost = home.missing || isDown(tx.nodes.get(home.nodeId));
   const grows =
@@ -71,7 +78,7 @@ export function desiredJobs(
   const { nodeIds, recheckAtMs } = placeVolumeReplicas(tx, { home, options, jobs, moveTargetId }, stalls);
   const work = {
     $case: "replicate",
-    value: { lineage: lineageOf(home), epoch: epochOf(home), intervalMs, group: [] },
+    value: { lineage: lineageOf(home), epoch: servedEpochOf(tx, home), intervalMs, group: [] },
   } as const;
   const replicate = nodeIds.map((nodeId) => ({ ...own, nodeId, peerNodeId: home.nodeId, work }));
   return { jobs: [...resize, ...replicate], recheckAtMs };

@@ -34,7 +34,7 @@ export interface Replicated {
   readonly options: SizedOptions;
   /** The home's replicate jobs. */
   readonly jobs: readonly NormalizedVolumeJob[];
-  /** The node to which the volume is being moved. Its copy belongs to the move meanwhile. */
+  /** The node to which the volume is being moved. Its copy belongs to the move, unless it may be the standby. */
   readonly moveTargetId: string | undefined;
 }
 
@@ -59,10 +59,13 @@ export function placeVolumeReplicas(tx: ReadTx, volume: Replicated, stalls: Stal
   const { now } = stalls;
   const replicated = { ...volume, rule: ruleOf(tx, volume.home) };
   const { home, moveTargetId, options, rule } = replicated;
-  const isLent = moveTargetId !== undefined && isComplete(tx, home, moveTargetId);
-  const desired = options.replicas - (isLent ? 2 : 1);
+  const isTargetComplete = moveTargetId !== undefined && isComplete(tx, home, moveTargetId);
+  // A lease needs replication until the move has ended. The node receives the two kinds of transfer in turn.
+  const keepsTarget =
+    isTargetComplete && options.maxLossMs !== undefined && volume.jobs.some(({ nodeId }) => nodeId === moveTargetId);
+  const desired = options.replicas - (isTargetComplete && !keepsTarget ? 2 : 1);
   const holders = replicated.jobs
-    .filter(({ nodeId }) => nodeId !== moveTargetId && mayReceive(tx, rule, nodeId))
+    .filter(({ nodeId }) => (keepsTarget || nodeId !== moveTargetId) && mayReceive(tx, rule, nodeId))
     .map((job) => ({
       job,
       until: goodUntil(tx, replicated, job, stalls),

@@ -16,6 +16,7 @@ import { ConversionSteps } from "../conversion/steps.ts";
 import { activateCopy, activationWrites } from "../epochs/activate.ts";
 import { awaitedReports } from "../epochs/conflicts.ts";
 import { createJob } from "../jobs.ts";
+import { mayBeReturnedTo } from "../moves/protected-source.ts";
 import { continueCancellation } from "./cancel-failover.ts";
 import { type Source, desiredJobs, isVolumeReplicaJob, sourcesOf } from "./jobs.ts";
 import { checkedTimeOf, mayGrow, pendingGrowthOf, sizeCheckFor, sizeCheckOf } from "./size-check.ts";
@@ -70,6 +71,7 @@ export class VolumeReplicaPass implements Pass {
     const sources = sourcesOf(tx, name);
     for (const job of tx.volumeJobs.byVolume(name).filter(isVolumeReplicaJob)) {
       if (sources.some(({ home }) => home.id === job.ownerId)) continue;
+      if (job.work?.$case === "replicate" && mayBeReturnedTo(tx, tx.volumes.get(job.ownerId))) continue;
       if (!tx.fits(run.limit, [job])) return "full";
       tx.volumeJobs.remove(job.id);
     }

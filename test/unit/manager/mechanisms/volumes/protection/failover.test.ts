@@ -171,7 +171,7 @@ test("the lease ends with the option", () => {
   assert.deepEqual([cluster.jobs(), copyOn(cluster, "a").protection], [["replicate b"], undefined]);
 });
 
-test("a host that shuts down waits for a move to the standby, and never fails over", () => {
+test("a host that shuts down waits for a move to the standby, and fails over if it is gone before that", () => {
   const cluster = protectedCluster();
   const isHeld = () => hasMovingTasks(cluster.view, cluster.view.nodes.get("a") ?? assert.fail());
   cluster.silent.add("b");
@@ -179,8 +179,9 @@ test("a host that shuts down waits for a move to the standby, and never fails ov
   assert.ok(isHeld());
   cluster.settle();
   assert.deepEqual([isHeld(), cluster.view.volumeMoves.all().map((move) => move.targetNodeId)], [true, ["b"]]);
+  cluster.silent.clear();
   lose(cluster, 600_000);
-  assert.deepEqual([isHeld(), homeOf(cluster), cluster.view.volumeMoves.count()], [false, "a", 1]);
+  assert.deepEqual([isHeld(), homeOf(cluster), cluster.view.volumeMoves.count()], [false, "b", 1]);
 });
 
 test("a manual failover also waits for the lease, and a cancelled one is not repeated", () => {
