@@ -145,6 +145,8 @@ export const FEATURES: readonly Feature[] = [
   DATA_ROLLBACK,
   GROUP_FAILOVER,
   ...FAILOVER_FEATURES,
+  // Each leader derives it again from Raft.
+  { level: 5, what: "a manager's full disk", fields: ["Node.managerStatus.isDiskFull?"], otherwise: "store" },
   // If an older manager drops them, a rollback with data only has less to choose its snapshots by.
   {
     level: 5,

@@ -4,6 +4,7 @@ import { capitalize, shortList } from "../../../proto/base/text.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { unlockAdvice } from "../../../proto/model/autolock/locked.ts";
 import { isDegraded } from "../../../proto/model/network/path-check.ts";
+import { isLowOnDisk, voterOf } from "../../../proto/model/node-health.ts";
 import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { availabilityName, managerStatusName, nodeStateName } from "../../docker/json/objects.ts";
@@ -53,7 +54,10 @@ export async function listNodes(context: Context, options: ListOptions): Promise
 }
 
 function fullDisks(nodes: readonly NormalizedNode[]): readonly WarningText[] {
-  const full = nodes.filter(({ description }) => description.diskNearlyFull).map((node) => node.description.hostname);
+  const full = nodes.filter(isLowOnDisk).map((node) => {
+    const { hostname } = node.description;
+    return voterOf(node).isDiskFull ? `${hostname} (full, so it does not count toward the quorum)` : hostname;
+  });
   if (full.length === 0) return [];
   return [
     asWarning(

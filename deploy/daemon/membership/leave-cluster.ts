@@ -11,6 +11,7 @@ import { writeAtomic } from "../../../proto/base/durable.ts";
 import { errorText, preconditionError } from "../../../proto/base/errors.ts";
 import { because } from "../../../proto/base/reason.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
+import { canVote, spareVotes } from "../../../proto/model/node-health.ts";
 import { removeClusterState } from "../addresses/config.ts";
 import type { NodeLock } from "../autolock/node-lock.ts";
 import type { NodeAgentOptions } from "./node-agent.ts";
@@ -115,11 +116,10 @@ function markOf({ options }: LeaveContext): string {
  */
 export function leaveWarning(state: Pick<ManagerState, "leader" | "members">): string {
   const voters = state.members.filter((member) => !member.isLearner);
-  const reachable = voters.filter((member) => member.isReachable || member.isSelf).length;
   if (voters.length <= 1) return `${BEGIN} ${LAST}`;
   if (state.leader === undefined) return `${BEGIN} Doing so may lose the consensus of your cluster. ${END}`;
-  const quorum = Math.floor(voters.length / 2) + 1;
-  const left = reachable - 1;
-  if (left >= quorum) return `${BEGIN} ${END}`;
+  const after = voters.map((member) => (member.isSelf ? { ...member, isReachable: false } : member));
+  if (spareVotes(after) >= 0) return `${BEGIN} ${END}`;
+  const left = after.filter(canVote).length;
   return `${BEGIN} Removing this node leaves ${left} managers out of ${voters.length}. Without a Raft quorum your swarm will be inaccessible. ${END}`;
 }

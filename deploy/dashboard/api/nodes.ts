@@ -47,6 +47,7 @@ export interface NodeDetails extends NodeRow {
 
 export interface Quorum {
   readonly managers: number;
+  /** Those that are reachable and can store changes. */
   readonly reachable: number;
   /** Empty if there is none. */
   readonly leader: string;

@@ -82,6 +82,7 @@ function membersOf(view: HistoricalView): readonly MemberInfo[] {
           addr: managerStatus.addr,
           isLeader: id === view.leaderId,
           isReachable: status.state === NodeStatus_State.READY,
+          isDiskFull: managerStatus.isDiskFull === true,
           isLearner: false,
         },
   );

@@ -125,7 +125,7 @@ export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(
     status: maskOf<Objects.NodeStatus>()(["state", "message", "addr", "downAtMs", "hostAnswers", "locked"], {
       why: reasonMask,
     }),
-    managerStatus: maskOf<Objects.ManagerStatus>()(["addr", "leader", "reachability"], {}),
+    managerStatus: maskOf<Objects.ManagerStatus>()(["addr", "isDiskFull", "leader", "reachability"], {}),
   },
 );
 

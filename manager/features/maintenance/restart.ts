@@ -8,7 +8,9 @@ import {
   type NodeBaseline_Task,
 } from "../../../proto/gen/maintenance.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
+import { voterFault } from "../../../proto/model/node-health.ts";
 import { nodeNameOf } from "../../../proto/model/node.ts";
+import { healthOf, isReadyToVote } from "../../persistence/replication/membership-view.ts";
 import { type Problem, type Run, patchStep, progressOf, setOrder, setStep } from "./run.ts";
 
 const CHECKING_NETWORK = "checking the network";
@@ -27,8 +29,9 @@ export function restartBlocker(run: Run, nodeId: string): string | undefined {
   if (!members.some((member) => member.nodeId === nodeId)) return undefined;
   for (const other of members.filter((member) => member.nodeId !== nodeId)) {
     const name = `manager ${nodeNameOf(tx.nodes, other.nodeId)}`;
-    if (!other.reachable || !isConnected(run, other.nodeId)) return `${name} is unreachable`;
-    if (other.isDiskFull) return `the disk of ${name} is full`;
+    const fault = voterFault(healthOf(other));
+    if (fault === "unreachable" || !isConnected(run, other.nodeId)) return `${name} is unreachable`;
+    if (fault === "disk-full") return `the disk of ${name} is full`;
     if (other.isLearner || !other.isCaughtUp) return `${name} has not caught up`;
   }
   return undefined;
@@ -72,7 +75,8 @@ export function healthProblem(run: Run, step: MaintenanceStep): string | undefin
   if (!isConnected(run, step.nodeId)) return "it is not connected";
   if (progressOf(tx, tx.nodes.get(step.nodeId)) !== Progress.VERIFIED) return "it has not started a test container";
   const member = leader.members().find(({ nodeId }) => nodeId === step.nodeId);
-  if (member !== undefined && !(member.reachable && member.isCaughtUp)) return "its manager has not caught up";
+  if (member?.isDiskFull === true) return "its disk is full";
+  if (member !== undefined && !isReadyToVote(member)) return "its manager has not caught up";
   return firstNew(step, leader.problems(step.nodeId));
 }
 

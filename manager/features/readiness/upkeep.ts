@@ -5,6 +5,7 @@ import type { UnixMs } from "../../../proto/base/clock.ts";
 import { printUtc } from "../../../proto/base/timestamp.ts";
 import type { Risk } from "../../../proto/gen/readiness.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { voterFault } from "../../../proto/model/node-health.ts";
 import { isDown, nodeName, nodeNameOf } from "../../../proto/model/node.ts";
 import type { MemberInfo } from "../../lifecycle/nodes/members.ts";
 import { MIGRATIONS } from "../../lifecycle/migrations/list.ts";
@@ -18,8 +19,13 @@ const ROOT_NOTICE_MS = 90 * DAY_MS;
 export function* nodeRisks(view: ReadTx, members: readonly MemberInfo[]): Generator<Risk> {
   const nodes = view.nodes.all().filter((node) => !isDown(node));
   const voters = members.filter(({ isLearner }) => !isLearner);
-  for (const { isReachable, nodeId } of voters)
-    if (!isReachable && !isDown(view.nodes.get(nodeId)))
+  for (const { nodeId, ...health } of voters)
+    if (voterFault(health) === "disk-full")
+      yield broken(`manager-disk-full/${nameOf(nodeId)}`, {
+        detail: `manager ${nameOf(nodeId)} cannot store changes, because its disk is full, and does not count toward the quorum`,
+        remedy: `free space there, or run "tsswarm node demote ${nameOf(nodeId)}"`,
+      });
+    else if (voterFault(health) === "unreachable" && !isDown(view.nodes.get(nodeId)))
       yield broken(`manager-unreachable/${nameOf(nodeId)}`, {
         detail: `the leader cannot reach manager ${nameOf(nodeId)}`,
         remedy: `check its daemon and its cluster port, or run "tsswarm node demote ${nameOf(nodeId)}"`,

@@ -26,9 +26,15 @@ export function failoverImpact(outage: Outage, home: NormalizedVolumeCopy): Impa
   });
 }
 
-/** A clause to append if the home ends up unprotected, or "". */
-export function unprotectedClause({ after }: Outage, { id }: NormalizedVolumeCopy): string {
-  const home = after.volumes.get(id);
+/**
+ * A clause to append if the home would not fail over, or "". A problem that it has now comes first, because it can
+ * still be fixed. After the failure, the leader would see only that the node is down.
+ */
+export function unprotectedClause(outage: Outage, present: NormalizedVolumeCopy): string {
+  const { id, protection } = present;
+  if (protection !== undefined && losesStandby(outage, present))
+    return `; it ${failoverText({ ...protection, problem: `its standby ${protection.standbyHostname} fails too` })}`;
+  const home = isUnprotected(present) ? present : outage.after.volumes.get(id);
   return home?.protection !== undefined && isUnprotected(home) ? `; it ${failoverText(home.protection)}` : "";
 }
 

@@ -3,16 +3,20 @@
 
 import { type ManagerReplacement, ManagerReplacement_State } from "../../../proto/gen/managers.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
+import { canVote, voterFault } from "../../../proto/model/node-health.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { MemberView } from "../../persistence/replication/group-log.ts";
+import { healthOf, isReadyToVote } from "../../persistence/replication/membership-view.ts";
 
 export type RoleAction =
   /** The node's next certificate will be a manager certificate, which lets it join the Raft group. */
   | { readonly kind: "makeManager"; readonly nodeId: string }
-  /** The learner has caught up and is reachable, so it becomes a voter. */
+  /** The learner has caught up and is healthy, so it becomes a voter. */
   | { readonly kind: "promote"; readonly nodeId: string; readonly raftId: number }
   /** Stores the manager's address. */
   | { readonly kind: "noteAddress"; readonly nodeId: string; readonly addr: string }
+  /** Stores whether the manager's disk is full, for the passes, which read only the store. */
+  | { readonly kind: "noteDisk"; readonly nodeId: string; readonly isFull: boolean }
   /**
    * Clears the address before removal. A manager without one is not treated as lost, and can rejoin if the demotion is
    * undone.
@@ -45,9 +49,9 @@ export function roleActions(view: RoleView): readonly RoleAction[] {
   const actions: RoleAction[] = nodes.flatMap((node) => roleAction(node, view) ?? []);
   for (const { nodeId, raftId, isSelf } of members)
     if (!known.has(nodeId) && !isSelf) actions.push({ kind: "removeMember", nodeId, raftId });
-  // Unreachable members are removed first, because until they are gone, the quorum may need every working voter.
+  // Members that cannot vote are removed first, because until they are gone, the quorum may need every working voter.
   const works = ({ nodeId }: RoleAction): number =>
-    Number(members.some((each) => each.nodeId === nodeId && each.reachable));
+    Number(members.some((each) => each.nodeId === nodeId && canVote(healthOf(each))));
   const [change] = actions
     .filter(isMembershipChange)
     .sort((a, b) => ORDER[a.kind] - ORDER[b.kind] || works(a) - works(b));
@@ -69,11 +73,15 @@ export function roleAction(node: NormalizedNode, view: RoleView): RoleAction | u
     if (role !== NodeRole.MANAGER) return { kind: "makeManager", nodeId };
     // A node that is joining or leaving has no manager status, so one that has a status was dropped without a demotion.
     if (member === undefined) return managerStatus && { kind: "makeWorker", nodeId, lost: true };
-    const { addr, isCaughtUp, isLearner, raftId, reachable } = member;
+    const { addr, isCaughtUp, isDiskFull, isLearner, raftId, reachable } = member;
     if (isLearner && !(isCaughtUp && reachable)) return undefined;
-    if (isLearner && mayVote(nodeId, view)) return { kind: "promote", nodeId, raftId };
+    if (isLearner && isReadyToVote(member) && mayVote(nodeId, view)) return { kind: "promote", nodeId, raftId };
     // A learner that waits for its vote already serves as a manager.
-    return managerStatus?.addr === addr ? undefined : { kind: "noteAddress", nodeId, addr };
+    if (managerStatus?.addr !== addr) return { kind: "noteAddress", nodeId, addr };
+    // A leader with a full disk could not store this. Its successor does.
+    if (isDiskFull && member.isSelf) return undefined;
+    const isFull = voterFault(healthOf(member)) === "disk-full";
+    return isFull === (managerStatus.isDiskFull === true) ? undefined : { kind: "noteDisk", nodeId, isFull };
   }
   if (member?.isSelf === true) return { kind: view.members.length === 1 ? "stay" : "handOver", nodeId };
   if (member !== undefined)
@@ -85,9 +93,9 @@ export function roleAction(node: NormalizedNode, view: RoleView): RoleAction | u
 }
 
 /**
- * Whether a learner that has caught up may become a voter now. If one of three voters is dead, a fourth raises the
+ * Whether a learner that has caught up may become a voter now. If one of three voters is dead or full, a fourth raises the
  * quorum to three, so the failure of any working voter, including the new one, would stop the cluster. The learner
- * therefore waits until the dead voter returns or is removed.
+ * therefore waits until that voter recovers or is removed.
  */
 function mayVote(nodeId: string, { members, nodes, replacement }: RoleView): boolean {
   const voters = members.filter(({ isLearner }) => !isLearner);
@@ -96,12 +104,12 @@ function mayVote(nodeId: string, { members, nodes, replacement }: RoleView): boo
   const heldId = isReplacing ? running?.newNodeId : undefined;
   const stays = (member: MemberView): boolean =>
     nodes.some(({ id, spec }) => id === member.nodeId && spec.role === NodeRole.MANAGER);
-  const silent = voters.filter(({ reachable }) => !reachable);
+  const silent = voters.filter((voter) => !canVote(healthOf(voter)));
   if (nodeId === heldId || !silent.every(stays)) return false;
   if (silent.length === 0 || voters.length - silent.length > (voters.length + 1) / 2) return true;
   // A working voter is being demoted, and cannot leave until this learner takes its place.
   if (!voters.every(stays)) return true;
   // One more voter would not help, but two together let the cluster survive another failure.
-  const ready = members.filter((each) => each.isLearner && each.isCaughtUp && each.reachable && stays(each));
+  const ready = members.filter((each) => each.isLearner && isReadyToVote(each) && stays(each));
   return ready.filter((each) => each.nodeId !== heldId).length > 1;
 }

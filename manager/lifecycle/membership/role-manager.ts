@@ -9,6 +9,7 @@ import type { Random } from "../../../proto/base/random.ts";
 import { ManagerStatus_Reachability } from "../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
 import { targetRoot } from "../../../proto/model/ca-rotation.ts";
+import { isLowOnDisk } from "../../../proto/model/node-health.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { GroupLog } from "../../persistence/replication/group-log.ts";
 import { type RoleAction, type RoleView, roleAction, roleActions } from "./role-actions.ts";
@@ -28,6 +29,8 @@ export interface RoleManagerOptions {
 
 /** Poll interval for learners, because no event signals that one has caught up. */
 const LEARNER_POLL_MS = 100;
+/** Poll interval for managers that are low on disk space, because no event signals that a log is full. */
+const DISK_POLL_MS = 1_000;
 const RETRY_FIRST_MS = 200;
 const RETRY_MAX_MS = 5_000;
 
@@ -45,7 +48,7 @@ export class RoleManager {
     const loop = new WorkerLoop(this.#options);
     const step = async (): Promise<void> => {
       const actions = roleActions(this.#viewOf(store.view()));
-      if (actions.length === 0) loop.wakeWithin(this.#hasLearners() ? LEARNER_POLL_MS : Infinity);
+      if (actions.length === 0) loop.wakeWithin(this.#pollMs());
       else if (await this.#actAll(actions, signal)) {
         backoff.reset();
         loop.wake();
@@ -61,8 +64,12 @@ export class RoleManager {
     return { nodes: nodes.all(), members: log.members(), joining, replacement };
   }
 
-  #hasLearners(): boolean {
-    return this.#options.log.members().some((member) => member.isLearner);
+  #pollMs(): number {
+    const { log, store } = this.#options;
+    const members = log.members();
+    if (members.some((member) => member.isLearner)) return LEARNER_POLL_MS;
+    const nodes = members.flatMap(({ nodeId }) => store.view().nodes.get(nodeId) ?? []);
+    return nodes.some(isLowOnDisk) ? DISK_POLL_MS : Infinity;
   }
 
   /** Returns false if an action failed and must be retried. */
@@ -96,6 +103,12 @@ export class RoleManager {
         await this.#write(action, (node) => ({
           ...node,
           managerStatus: { addr: action.addr, leader: false, reachability: ManagerStatus_Reachability.UNKNOWN },
+        }));
+        return;
+      case "noteDisk":
+        await this.#write(action, (node) => ({
+          ...node,
+          managerStatus: node.managerStatus && { ...node.managerStatus, isDiskFull: action.isFull || undefined },
         }));
         return;
       case "forgetAddress":

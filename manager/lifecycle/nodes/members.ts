@@ -5,20 +5,26 @@ import { plural } from "../../../proto/base/text.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { type Node, ManagerStatus_Reachability } from "../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
+import {
+  type VoterHealth,
+  canVote,
+  spareVotes,
+  voterFault,
+  voterFaultsText,
+} from "../../../proto/model/node-health.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 
-export interface MemberInfo {
+export interface MemberInfo extends VoterHealth {
   readonly nodeId: string;
   /** host:port */
   readonly addr: string;
   readonly isLeader: boolean;
-  readonly isReachable: boolean;
   /** A learner does not count towards the quorum yet. */
   readonly isLearner: boolean;
 }
 
-/** Returns the node with its current leadership and reachability, for display. */
+/** Returns the node with its current leadership and health, for display. */
 export function withManagerStatus(node: NormalizedNode, members: readonly MemberInfo[]): Node {
   const member = members.find(({ nodeId }) => nodeId === node.id);
   if (member?.isLearner === true && node.managerStatus === undefined) return node;
@@ -29,7 +35,8 @@ export function withManagerStatus(node: NormalizedNode, members: readonly Member
   }
   const { REACHABLE, UNREACHABLE } = ManagerStatus_Reachability;
   const reachability = member.isReachable ? REACHABLE : UNREACHABLE;
-  return { ...node, managerStatus: { addr: member.addr, leader: member.isLeader, reachability } };
+  const status = { addr: member.addr, leader: member.isLeader, reachability };
+  return { ...node, managerStatus: member.isDiskFull ? { ...status, isDiskFull: true } : status };
 }
 
 /** Returns Docker's error message if this manager cannot be demoted, otherwise undefined. */
@@ -41,19 +48,20 @@ export function demotionProblem(
   if (staying.length === 0) return "attempting to demote the last manager of the swarm";
   if (!group.members.some((member) => member.nodeId === node.id && !member.isLearner)) return undefined;
   // A learner with a status has caught up, and gets its vote before a working voter is removed.
-  const left = group.members.filter(({ isLearner, isReachable, nodeId }) =>
-    staying.some(
-      ({ id, managerStatus }) => id === nodeId && (!isLearner || (isReachable && managerStatus !== undefined)),
-    ),
+  const left = staying.flatMap((each) =>
+    group.members
+      .filter((member) => member.nodeId === each.id)
+      .filter((member) => !member.isLearner || (canVote(member) && each.managerStatus !== undefined))
+      .map((member) => ({ ...member, name: nodeName(each) })),
   );
-  const silent = left.filter((member) => !member.isReachable);
-  if (left.length - silent.length > left.length / 2) return undefined;
-  const names = staying.filter((each) => silent.some(({ nodeId }) => nodeId === each.id)).map(nodeName);
-  return `can't remove member from the raft: this would result in a loss of quorum (of the ${left.length} remaining managers, ${names.sort().join(", ")} cannot be reached); start or demote ${plural(names.length, "that one", "those")} first`;
+  if (spareVotes(left) >= 0) return undefined;
+  const faults = left.flatMap((member) => voterFault(member) ?? []);
+  const fixes = [faults.includes("unreachable") && "start", faults.includes("disk-full") && "free space on"];
+  return `can't remove member from the raft: this would result in a loss of quorum (of the ${left.length} remaining managers, ${voterFaultsText(left, ({ name }) => name)}); ${fixes.filter(Boolean).join(", ")} or demote ${plural(faults.length, "that one", "those")} first`;
 }
 
 /**
- * Warns that a new manager may get no vote while another voter is unreachable (see `mayVote` in
+ * Warns that a new manager may get no vote while another voter cannot vote (see `mayVote` in
  * manager/lifecycle/membership/role-actions.ts). `node` has its new spec.
  */
 export function promotionWarnings(
@@ -61,15 +69,18 @@ export function promotionWarnings(
   group: { readonly nodes: readonly NormalizedNode[]; readonly members: readonly MemberInfo[] },
 ): readonly WarningText[] {
   if (node.spec.role !== NodeRole.MANAGER || node.role === NodeRole.MANAGER) return [];
-  const silentIds = group.members.filter((each) => !each.isLearner && !each.isReachable).map(({ nodeId }) => nodeId);
-  return group.nodes
-    .filter(({ id, spec }) => silentIds.includes(id) && spec.role === NodeRole.MANAGER)
-    .map((silent) =>
-      asWarning(
+  return group.members
+    .filter((member) => !member.isLearner && !canVote(member))
+    .flatMap((member) => {
+      const other = group.nodes.find(({ id, spec }) => id === member.nodeId && spec.role === NodeRole.MANAGER);
+      if (other === undefined) return [];
+      const [fault, fix] =
+        voterFault(member) === "disk-full" ? ["has a full disk", "free space on"] : ["cannot be reached", "start"];
+      return asWarning(
         "quorum",
-        `manager ${nodeName(silent)} cannot be reached, so ${nodeName(node)} may not count toward the quorum until you start or demote it`,
-      ),
-    );
+        `manager ${nodeName(other)} ${fault}, so ${nodeName(node)} may not count toward the quorum until you ${fix} or demote it`,
+      );
+    });
 }
 
 /** Resolves once the other managers have what this node stores outside the Raft log. Throws FailedPrecondition. */

@@ -15,8 +15,9 @@ import { assert } from "../../../proto/base/assert.ts";
 import { SwarmError, errorText, notFound, preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { RaftMember } from "../../../proto/gen/raft.ts";
+import { spareVotes, voterFaultsText } from "../../../proto/model/node-health.ts";
 import type { Member, Membership } from "./membership.ts";
-import { type MemberView, hasQuorum, listAddresses } from "./membership-view.ts";
+import { type MemberView, healthOf } from "./membership-view.ts";
 import { newRaftId } from "./raft-id.ts";
 import type { Waits } from "./replicated-log-waits.ts";
 
@@ -78,6 +79,7 @@ export class MembershipChanges {
       // lose the quorum.
       if (!view.reachable)
         throw preconditionError(`manager ${view.addr} cannot be reached; start or reconnect it first`);
+      if (view.isDiskFull) throw preconditionError(`the disk of manager ${view.addr} is full; free space there first`);
       await this.#change({ type: "addNode", member: memberOf(view) }, signal);
     });
   }
@@ -133,10 +135,11 @@ export class MembershipChanges {
     const rest = this.#options.views().filter((view) => !view.isLearner && view.raftId !== gone.raftId);
     if (rest.length === 0)
       throw preconditionError(`manager ${gone.addr} is the last one: removing it would destroy the cluster`);
-    if (hasQuorum(rest)) return;
-    const down = rest.filter((view) => !view.reachable);
+    const voters = rest.map((view) => ({ ...healthOf(view), addr: view.addr }));
+    if (spareVotes(voters) >= 0) return;
+    const fix = rest.every((view) => view.reachable) ? "free space there" : "start or reconnect them";
     throw preconditionError(
-      `without manager ${gone.addr} the others have no majority, because ${listAddresses(down)} cannot be reached; start or reconnect them first`,
+      `without manager ${gone.addr} the others have no majority, because ${voterFaultsText(voters, ({ addr }) => addr)}; ${fix} first`,
     );
   }
 

@@ -3,6 +3,7 @@
 import type { Index, RaftId, Status } from "raft-ts";
 import { plural } from "../../../proto/base/text.ts";
 import type { ReleaseInfo } from "../../../proto/model/levels.ts";
+import { type VoterHealth, canVote, spareVotes } from "../../../proto/model/node-health.ts";
 import type { Member, Membership } from "./membership.ts";
 
 /** A learner that is at most this many entries behind can vote without delaying the others. */
@@ -52,6 +53,15 @@ export function viewMembers(state: GroupState): readonly MemberView[] {
   });
 }
 
+export function healthOf({ isDiskFull, reachable }: MemberView): VoterHealth {
+  return { isReachable: reachable, isDiskFull };
+}
+
+/** Whether the member could vote at once. */
+export function isReadyToVote(view: MemberView): boolean {
+  return view.isCaughtUp && canVote(healthOf(view));
+}
+
 function isCaughtUp(match: Index, last: Index): boolean {
   return last - match <= CAUGHT_UP_ENTRIES && match > 0;
 }
@@ -81,7 +91,7 @@ export function noQuorumMessage(views: readonly MemberView[]): string {
 /** Whether a majority is reachable only if voters with full disks are counted. */
 export function isBlockedByDisks(views: readonly MemberView[]): boolean {
   const voters = views.filter((view) => !view.isLearner);
-  return hasQuorum(voters) && voters.filter((view) => view.reachable && !view.isDiskFull).length <= voters.length / 2;
+  return hasQuorum(voters) && spareVotes(voters.map(healthOf)) < 0;
 }
 
 /** Returns the end of a message, which names the voters with full disks. It is empty if there are none. */
@@ -98,16 +108,14 @@ export function listAddresses(members: readonly Member[]): string {
   return members.map((member) => member.addr).join(", ");
 }
 
-/** Whether a majority of these voters is reachable. */
+/** Whether a majority of these voters is reachable, which suffices for reads. Changes need `spareVotes`. */
 export function hasQuorum(voters: readonly MemberView[]): boolean {
   return voters.filter((view) => view.reachable).length > voters.length / 2;
 }
 
 /** Picks the next leader: the most up-to-date reachable voter that has disk space. */
 export function successorOf(state: GroupState): RaftId | undefined {
-  const able = viewMembers(state).filter(
-    (view) => !view.isSelf && !view.isLearner && view.reachable && !view.isDiskFull,
-  );
+  const able = viewMembers(state).filter((view) => !view.isSelf && !view.isLearner && canVote(healthOf(view)));
   const matchOf = (id: RaftId): Index => state.status.progress.get(id)?.match ?? 0;
   return [...able].sort((a, b) => matchOf(b.raftId) - matchOf(a.raftId) || a.raftId - b.raftId)[0]?.raftId;
 }

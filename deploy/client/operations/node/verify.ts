@@ -4,8 +4,9 @@ import { SwarmError, preconditionError } from "../../../../proto/base/errors.ts"
 import { printDuration } from "../../../../proto/base/units.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
 import type { NetworkDoctorResponse } from "../../../../proto/gen/control.ts";
-import { ManagerStatus_Reachability, NodeStatus_State } from "../../../../proto/gen/objects.ts";
+import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
+import { voterFault, voterOf } from "../../../../proto/model/node-health.ts";
 import { type NormalizedNode, normalizeNode } from "../../../../proto/model/objects.ts";
 import { NETWORK_DOCTOR_MS, problemsOf } from "../../describe/network-doctor.ts";
 import { poll } from "../../follow.ts";
@@ -43,10 +44,12 @@ export async function waitUntilReady(client: OperationClient, { nodeId, timeoutM
   return poll(client, options, (node) => (whyNotReady(node) === "" ? node : checkDeadline(whyNotReady(node))));
 }
 
-function whyNotReady({ managerStatus, spec, status }: NormalizedNode): string {
+function whyNotReady(node: NormalizedNode): string {
+  const { spec, status } = node;
   if (status.state !== NodeStatus_State.READY) return status.message === "" ? "it is not connected" : status.message;
-  const isReachable = managerStatus?.reachability === ManagerStatus_Reachability.REACHABLE;
-  return spec.role !== NodeRole.MANAGER || isReachable ? "" : "the other managers cannot reach it";
+  const fault = spec.role === NodeRole.MANAGER ? voterFault(voterOf(node)) : undefined;
+  if (fault === undefined) return "";
+  return fault === "disk-full" ? "its disk is full" : "the other managers cannot reach it";
 }
 
 /** Returns notes about the node. Throws if a problem involves it. Problems among other nodes are only warnings. */

@@ -2,9 +2,9 @@
 
 import { shellWord } from "../../../../proto/base/shell.ts";
 import type { ListNodesResponse } from "../../../../proto/gen/control.ts";
-import { ManagerStatus_Reachability } from "../../../../proto/gen/objects.ts";
 import { diskFull, memoryFull, nodeDown } from "../../../../proto/model/monitoring/conditions.ts";
 import { isDegraded } from "../../../../proto/model/network/path-check.ts";
+import { canVote, spareVotes, voterFault, voterOf } from "../../../../proto/model/node-health.ts";
 import { nodeName } from "../../../../proto/model/node.ts";
 import { type NormalizedNode, normalizeNode } from "../../../../proto/model/objects.ts";
 import { portConflictText } from "../../operations/service/port-conflicts.ts";
@@ -13,6 +13,7 @@ import type { Evidence } from "./service-problems.ts";
 
 export interface Quorum {
   readonly managers: number;
+  /** Those that are reachable and can store changes. */
   readonly reachable: number;
   /** The leader's name, or empty. */
   readonly leader: string;
@@ -38,7 +39,7 @@ export function* nodeProblems({ alerts = [], snapshot }: Evidence): Generator<Pr
     }
     if (typeof diskFull(node) === "object") {
       const reason = detail("disk") ?? "it is nearly out of disk space";
-      yield problem("Disk nearly full", { ...about(node), reason, command: `tsswarm --node ${name} system df` });
+      yield problem("Disk nearly full", { ...about(node), reason, command: diskCommand(node) });
     }
   }
 }
@@ -47,13 +48,16 @@ export function* nodeProblems({ alerts = [], snapshot }: Evidence): Generator<Pr
 export function leaderProblems(response: ListNodesResponse): readonly Problem[] {
   const nodes = response.nodes.map(normalizeNode);
   const { managers, reachable, spare } = quorumOf(nodes);
-  const reason = `${reachable} of ${managers} managers are reachable${spare === 0 ? ": one more failure loses the quorum" : ""}`;
+  const hasFull = nodes.some((node) => voterFault(voterOf(node)) === "disk-full");
+  const reason = `${reachable} of ${managers} managers ${hasFull ? "can store changes" : "are reachable"}${spare === 0 ? ": one more failure loses the quorum" : ""}`;
   const command = "tsswarm node ls";
   return [
     ...nodes
-      .filter((node) => node.managerStatus !== undefined && !isReachable(node))
+      .filter((node) => node.managerStatus !== undefined && !canVote(voterOf(node)))
       .map((node): Problem => ({
-        ...problem("Manager unreachable", { ...about(node), reason, command }),
+        ...(voterFault(voterOf(node)) === "disk-full"
+          ? problem("Manager disk full", { ...about(node), reason, command: diskCommand(node) })
+          : problem("Manager unreachable", { ...about(node), reason, command })),
         severity: spare > 0 ? "warning" : "error",
       })),
     ...nodes
@@ -77,18 +81,18 @@ export function leaderProblems(response: ListNodesResponse): readonly Problem[] 
 
 export function quorumOf(nodes: readonly NormalizedNode[]): Quorum {
   const managers = nodes.filter(({ managerStatus }) => managerStatus !== undefined);
-  const reachable = managers.filter(isReachable).length;
+  const voters = managers.map(voterOf);
   const leader = managers.find(({ managerStatus }) => managerStatus?.leader === true);
   return {
     managers: managers.length,
-    reachable,
+    reachable: voters.filter(canVote).length,
     leader: leader === undefined ? "" : nodeName(leader),
-    spare: reachable - (Math.floor(managers.length / 2) + 1),
+    spare: spareVotes(voters),
   };
 }
 
-function isReachable({ managerStatus }: NormalizedNode): boolean {
-  return managerStatus?.reachability === ManagerStatus_Reachability.REACHABLE;
+function diskCommand(node: NormalizedNode): string {
+  return `tsswarm --node ${shellWord(nodeName(node))} system df`;
 }
 
 function about(node: NormalizedNode): Pick<Problem, "object" | "subject"> {

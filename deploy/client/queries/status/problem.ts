@@ -10,6 +10,7 @@ const SEVERITIES = {
   "No quorum": "error",
   "Node down": "error",
   "Manager unreachable": "error",
+  "Manager disk full": "error",
   "Node degraded": "error",
   "No router": "error",
   "Router failing": "error",

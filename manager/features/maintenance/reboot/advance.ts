@@ -15,6 +15,7 @@ import { newId } from "../../../../proto/model/ids.ts";
 import type { NormalizedNode } from "../../../../proto/model/objects.ts";
 import { hasMoveFailed, isMoveActive, volumesText } from "../../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../../proto/model/volume/objects.ts";
+import { isReadyToVote } from "../../../persistence/replication/membership-view.ts";
 import { startMove } from "../../../lifecycle/volumes/move.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { isHome } from "../../../mechanisms/volumes/copies.ts";
@@ -131,7 +132,9 @@ function whyNotSwitched(tx: ReadTx, move: NormalizedVolumeMove): string | undefi
 
 /** Returns what it waits for, if anything. */
 function order(run: RebootRun, step: MaintenanceStep, { host, id }: NormalizedNode): string | undefined {
-  const successor = id === run.leaderId ? run.leader.members().find(({ nodeId }) => nodeId !== id) : undefined;
+  // If no other manager can lead, `beginRestart` says why.
+  const others = id === run.leaderId ? run.leader.members().filter(({ nodeId }) => nodeId !== id) : [];
+  const successor = others.find((member) => !member.isLearner && isReadyToVote(member));
   if (successor !== undefined) {
     run.leader.handOver(successor.nodeId);
     return "handing over the leadership";

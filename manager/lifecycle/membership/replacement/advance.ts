@@ -4,8 +4,9 @@
 import { type ManagerReplacement, ManagerReplacement_State as State } from "../../../../proto/gen/managers.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import type { NormalizedNode } from "../../../../proto/model/objects.ts";
+import { isReadyToVote } from "../../../persistence/replication/membership-view.ts";
 import { isTrusted } from "./candidates.ts";
-import { type Situation, type Step, canVote, isDead, obstacleOf } from "./step.ts";
+import { type Situation, type Step, isDead, obstacleOf } from "./step.ts";
 
 const CATCH_UP_MS = 5 * 60_000;
 
@@ -35,7 +36,7 @@ export function advanceReplacement(situation: Situation, replacement: ManagerRep
   const reason = isOldRemoved ? undefined : whyCancel(situation, replacement, node);
   if (reason !== undefined) return end(State.CANCELLED, reason);
   // Invariant: a voter is removed only while its replacement is ready to vote.
-  if (old !== undefined && added !== undefined && canVote(added)) return { removeRaftId: old.raftId };
+  if (old !== undefined && added !== undefined && isReadyToVote(added)) return { removeRaftId: old.raftId };
   if (now < stalls.deadline({ fromMs: startedAtMs, limitMs: CATCH_UP_MS })) return {};
   return end(State.FAILED, `${newNodeName} did not join within 5 minutes; check its daemon's log and its cluster port`);
 }

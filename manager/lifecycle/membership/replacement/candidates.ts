@@ -5,6 +5,7 @@ import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { hasWireGuard } from "../../../../proto/model/network/encryption.ts";
 import { isBehindNat } from "../../../../proto/model/network/nat.ts";
+import { isLowOnDisk } from "../../../../proto/model/node-health.ts";
 import { isDown, nodeName, zoneOf } from "../../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../../proto/model/objects.ts";
 import { meetsConstraints, parseConstraint } from "../../../../proto/model/service/constraint.ts";
@@ -59,14 +60,14 @@ export function withRole(node: NormalizedNode, role: NodeRole): NormalizedNode {
 }
 
 function whyUnfit({ members, status, view, wasDownRecently }: Situation, node: NormalizedNode): string | undefined {
-  const { diskNearlyFull, engineVersion, shuttingDown } = node.description;
+  const { engineVersion, shuttingDown } = node.description;
   const version = view.nodes.get(members.find(({ isSelf }) => isSelf)?.nodeId ?? "")?.description.engineVersion;
   if (isDown(node)) return "is down";
   if (shuttingDown) return "is shutting down";
   if (node.heldRootDigest !== undefined && !status.eligibleNodeIds.includes(node.id)) return "was demoted";
   if (wasDownRecently(node.id)) return "was down recently";
   if (engineVersion !== version) return "does not run the leader's version";
-  if (diskNearlyFull) return "is low on disk space";
+  if (isLowOnDisk(node)) return "is low on disk space";
   return isBehindNat(node) ? "is behind NAT" : undefined;
 }
 

@@ -4,9 +4,10 @@ import { ManagerReplacement, type ManagerVacancy } from "../../../../proto/gen/m
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { replaceAfterMsOf } from "../../../../proto/model/manager-policy.ts";
 import { nodeName, nodeNameOf } from "../../../../proto/model/node.ts";
+import { isReadyToVote } from "../../../persistence/replication/membership-view.ts";
 import { strandedWarnings } from "../../nodes/stranded.ts";
 import { type Choice, chooseCandidate, withRole } from "./candidates.ts";
-import { type Situation, type Step, canVote, isDead, isLocked, obstacleOf, blockersIn } from "./step.ts";
+import { type Situation, type Step, isDead, isLocked, obstacleOf, blockersIn } from "./step.ts";
 
 /**
  * The least time between two replacements. Failed ones count too, because each gives another node the cluster's keys.
@@ -68,7 +69,7 @@ function choose(situation: Situation, vacancy: ManagerVacancy): Choice {
     .all()
     .find(({ id, role, spec }) => (spec.role === MANAGER ? !voterIds.includes(id) : role === MANAGER));
   if (node === undefined) return chooseCandidate(situation);
-  if (node.spec.role === MANAGER && members.some((member) => member.nodeId === node.id && canVote(member)))
+  if (node.spec.role === MANAGER && members.some((member) => member.nodeId === node.id && isReadyToVote(member)))
     return { kind: "node", node };
   return { kind: "none", problem: `the role of ${nodeName(node)} is still changing: check its daemon's log` };
 }

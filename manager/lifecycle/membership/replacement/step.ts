@@ -45,10 +45,6 @@ export function isLocked({ cluster, view }: Situation, nodeId: string): boolean 
   return cluster.autolock !== undefined && view.nodes.get(nodeId)?.status.locked === true;
 }
 
-export function canVote({ isCaughtUp, isDiskFull, reachable }: MemberView): boolean {
-  return isCaughtUp && reachable && !isDiskFull;
-}
-
 /** A replacement is itself a role change, so start.ts checks for those, and adopts a promotion that a user has begun. */
 export function blockersIn({ operations, view }: Situation): readonly Blocker[] {
   return blockersOf(operations, view, { kind: "replacement", overrides: ["replacement", "role-change"] });

@@ -9,6 +9,7 @@ import type { RestoreSource } from "../../../../proto/gen/volume-jobs.ts";
 import type { NodeNeeds } from "../../../../proto/gen/volumes.ts";
 import { RESTORE_SOURCES } from "../../../../proto/model/features.ts";
 import { firstReleaseOfLevel, levelOfVersion } from "../../../../proto/model/levels.ts";
+import { isLowOnDisk } from "../../../../proto/model/node-health.ts";
 import { nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { chooseAmong } from "../../placement/choose.ts";
@@ -147,7 +148,7 @@ function bestOf(
     (load) => whyNoRoom(tx, load, tasks) === undefined,
     ({ node }) => linked.every(({ service }) => unmetNeed(needsOf(tx, service), node) === undefined),
     ({ node }) => node.id === sourceNodeId || !copyOn(tx, node, name).hasData,
-    ({ node }) => !node.description.diskNearlyFull,
+    ({ node }) => !isLowOnDisk(node),
     ({ node }) => node.id === sourceNodeId,
   ];
   const best = narrowed(fit, preferences);

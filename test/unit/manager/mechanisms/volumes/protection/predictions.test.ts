@@ -35,7 +35,7 @@ for (const [what, down, options, ...patterns] of [
   ["the home fails", "a", {}, /^degraded data.*fails over to host-b by itself/m, /^recovers db.*after 30 seconds/m],
   ["the home is shut down", "a", { isShutdown: true }, /^lost data/m, /^lost db/m],
   ["the standby fails", "b", {}, /^degraded data.*it is unprotected.*$/],
-  ["both fail", "ab", {}, /^lost data.*cannot fail over by itself/m, /^lost db/m],
+  ["both fail", "ab", {}, /^lost data.*by itself, because its standby host-b fails too/m, /^lost db/m],
   ["the home and the quorum fail", "ac", { voters: "abc" }, /^lost data.*a quorum, it fails over/m, /^lost db/m],
   ["the standby and the quorum fail", "bc", { voters: "abc" }, /^lost data: it is frozen/m, /^lost db.*frozen/m],
   ["only the quorum fails", "c", { voters: "ac" }, /^lost quorum.*$/],
@@ -52,6 +52,15 @@ test("a failover gets the standby's room before the home's other tasks, but need
   assert.match(textOf(await scenario(cluster, "a")), /^lost web.*^recovers db/ms);
   cluster.start("large", [], { memoryBytes: 4e9, constraints: ["node.id==b"] });
   assert.match(textOf(await scenario(cluster, "a")), /^lost data.*cannot fail over by itself/m);
+});
+
+test("the reason why a volume would not fail over is the present one", async () => {
+  const cluster = protectedCluster();
+  for (const id of ["b", "c"]) cluster.lose(id);
+  cluster.settle();
+  const problem = cluster.view.volumes.byNode("a")[0]?.protection?.problem ?? "";
+  assert.match(problem, /host-b/);
+  assert.ok(textOf(await scenario(cluster, "a")).includes(`cannot fail over by itself, because ${problem}.`));
 });
 
 test("a protected volume is a risk only if it would not fail over", async () => {
