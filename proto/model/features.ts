@@ -7,7 +7,7 @@ import { LEVEL } from "./levels.ts";
 import { MIGRATED_LEVEL } from "./migrated.ts";
 import { LIMITED_VIEWERS } from "./users/stacks.ts";
 import { FAILOVER_FEATURES } from "./volume/failover-features.ts";
-import { sizedOptionsOf } from "./volume/sized.ts";
+import { growsAutomatically, sizedOptionsOf } from "./volume/sized.ts";
 
 const SHARED_STORAGE: Feature = {
   level: 5,
@@ -117,6 +117,14 @@ export const DATA_FROM: Feature = {
   otherwise: "refuse",
 };
 
+export const AUTOMATIC_SIZES: Feature = {
+  level: 5,
+  what: "the volume option size=auto",
+  fields: [],
+  isUsedBy: ({ task }) => task?.container?.mounts.some(growsAutomatically) === true,
+  otherwise: "refuse",
+};
+
 /** An older standby would grant such a lease for one volume, and could not tell whether it may take over. */
 export const GROUP_FAILOVER: Feature = {
   level: 5,
@@ -147,6 +155,7 @@ export const FEATURES: readonly Feature[] = [
   ...FAILOVER_FEATURES,
   // Each leader derives it again from Raft.
   { level: 5, what: "a manager's full disk", fields: ["Node.managerStatus.isDiskFull?"], otherwise: "store" },
+  AUTOMATIC_SIZES,
   // If an older manager drops them, a rollback with data only has less to choose its snapshots by.
   {
     level: 5,

@@ -81,7 +81,7 @@ function whyIgnored(
       ? undefined
       : `already mounts other storage, and its options cannot change: use another name`;
   if (requested === undefined) return `is stored on the node, and cannot become other storage: ${ANOTHER}`;
-  if (requested.capacityBytes < capacityBytes)
+  if (requested.capacityBytes < capacityBytes && requested.growthLimitBytes === undefined)
     return `cannot shrink from ${printBytes(capacityBytes)} to ${printBytes(requested.capacityBytes)}: keep size=${sizeOption(capacityBytes)}, or ${ANOTHER}`;
   // A stack gives the options to all of a volume's services, and the one with the home applies them.
   if (mount.readOnly || isHome(copy) || (affectsPlacement(spec, mount) && !isJob(spec))) return undefined;

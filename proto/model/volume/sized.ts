@@ -4,6 +4,7 @@
 import { type SwarmError, invalid, unlessInvalid } from "../../base/errors.ts";
 import { parseBytes, parseDuration, printBytes, printDuration } from "../../base/units.ts";
 import { type Mount, Mount_Type } from "../../gen/specs.ts";
+import { AUTO_BYTES_MIN } from "./auto-size.ts";
 
 type Options = Readonly<Record<string, string>>;
 
@@ -19,6 +20,8 @@ export const SIZED_OPTIONS: readonly string[] = [
   "snapshots",
 ];
 
+/** The value of `size` that lets the node choose it (auto-size.ts). */
+export const AUTO_SIZE = "auto";
 /** A little more than mkfs.btrfs needs. */
 export const CAPACITY_BYTES_MIN: number = 128 * 2 ** 20;
 /** Just under the largest file that ext4 can hold. */
@@ -34,7 +37,10 @@ const MAX_LOSS_MAX_MS = 3 * REPLICA_INTERVAL_MAX_MS;
 
 /** The names of the stored fields are those of VolumeDisk. */
 export interface SizedOptions {
+  /** With `size=auto`, the least that the volume has. */
   readonly capacityBytes: number;
+  /** Set if the volume grows by itself: the size at which it stops. */
+  readonly growthLimitBytes?: number;
   /** Includes the home, so 1 means that it is not replicated. */
   readonly replicas: number;
   readonly replicaIntervalMs: number;
@@ -61,7 +67,8 @@ export function sizedOptions(options: Options): SizedOptions | undefined {
     throw invalidOption({ key: "snapshots", text: snapshots }, "true or false");
   checkGroup(options);
   const stored = {
-    capacityBytes: parseCapacity(size),
+    capacityBytes: size === AUTO_SIZE ? AUTO_BYTES_MIN : parseCapacity(size),
+    ...(size === AUTO_SIZE && { growthLimitBytes: CAPACITY_BYTES_MAX }),
     replicas: replicas === undefined ? 1 : parseReplicas(replicas),
     replicaIntervalMs: interval === undefined ? REPLICA_INTERVAL_DEFAULT_MS : parseInterval(interval),
   };
@@ -84,6 +91,11 @@ export function effectiveIntervalMs({
 /** Whether a volume with a size and these options gets a snapshot each minute. */
 export function takesSnapshots({ snapshots }: Options): boolean {
   return snapshots !== "false";
+}
+
+/** Whether the mount lets its volume grow by itself. */
+export function growsAutomatically(mount: Mount): boolean {
+  return sizedOptionsOf(mount)?.growthLimitBytes !== undefined;
 }
 
 /** Whether the mount requests automatic failover. */
@@ -124,7 +136,7 @@ function parseCapacity(text: string): number {
   const bytes = unlessInvalid(() => parseBytes(text)) ?? 0;
   if (bytes >= CAPACITY_BYTES_MIN && bytes <= CAPACITY_BYTES_MAX) return bytes;
   const range = `from ${printBytes(CAPACITY_BYTES_MIN)} to ${printBytes(CAPACITY_BYTES_MAX)}`;
-  throw invalidOption({ key: "size", text }, `a size ${range}, such as 10G`);
+  throw invalidOption({ key: "size", text }, `auto, or a size ${range}, such as 10G`);
 }
 
 function parseReplicas(text: string): number {

@@ -43,7 +43,7 @@ export function sizedWarnings(view: ReadTx, service: NormalizedService, task: Vo
             `volume ${name} on ${copy.hostname} keeps its size of ${printBytes(capacityBytes)}: only a volume that a single replica or slot writes to can grow`,
           ),
         ];
-      if (capacityBytes <= options.capacityBytes) return [];
+      if (capacityBytes <= options.capacityBytes || options.growthLimitBytes !== undefined) return [];
       return [
         asWarning(
           "volume-keeps-size",

@@ -90,6 +90,7 @@ const REQUESTS: Record<string, Call[]> = {
   "automatic failover with several volumes or replicas": container({
     mounts: ["data", "wal"].map((source) => ({ type: Mount_Type.VOLUME, source, volumeOptions: FAILOVER })),
   }),
+  "the volume option size=auto": mount({ volumeOptions: { size: "auto" } }),
   "the mount option per-node": mount({ volumePerNode: true }),
   "multi-writer or single-copy on a bind mount": mount({ type: 0, volumeShared: true }),
 };

@@ -28,7 +28,7 @@ test("the maximum loss shortens the interval, and no failover option is stored",
 
 test("invalid and conflicting options are rejected", () => {
   const cases: readonly (readonly [Readonly<Record<string, string>>, RegExp])[] = [
-    [{ size: "127m" }, /invalid option size "127m": it must be a size from 128MiB to 15TiB/],
+    [{ size: "127m" }, /invalid option size "127m": it must be auto, or a size from 128MiB to 15TiB/],
     [{ size: "16t" }, /invalid option size/],
     [{ size: "" }, /invalid option size/],
     [{ replicas: "2" }, /option replicas needs the option size/],
