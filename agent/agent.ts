@@ -22,6 +22,7 @@ import type { StreamFrame, StreamOpen } from "../proto/gen/streams.ts";
 import { type NormalizedNode, type NormalizedTask, normalizeNode } from "../proto/model/objects.ts";
 import { isTerminal } from "../proto/model/task/state.ts";
 import type { Client } from "../proto/rpc/methods.ts";
+import { type ElectionLink, ElectionWatch } from "./election-watch.ts";
 import type { Executor } from "./exec/executor.ts";
 import { checkManagerRelease } from "./identity/manager-release.ts";
 import { notifyLeave } from "./leave.ts";
@@ -55,7 +56,7 @@ const ROUTED_DRAIN_TIMEOUT_MS = 120_000;
 const REPORT_TIMEOUT_MS = 5_000;
 
 /** A connection to one manager. */
-export interface ManagerLink {
+export interface ManagerLink extends ElectionLink {
   readonly client: Client<typeof DispatcherService>;
   /** If absent, the agent does not watch networks. */
   readonly networks?: Client<typeof NetworksService>;
@@ -67,7 +68,6 @@ export interface ManagerLink {
   readonly ca?: Pick<Client<typeof NodeCaService>, "getRootCaCertificate">;
   /** Whether the manager has completed the TLS handshake. */
   isConnected?(): boolean;
-  close(): void;
 }
 
 export interface AgentOptions {
@@ -363,6 +363,16 @@ export class Agent {
     const child = childSignal(signal);
     redial.signal.addEventListener("abort", () => child.abort(redial.signal.reason), { once: true });
     const streams = new Streams({ client: link.client, worker: this.#worker, logger, signal: child.signal });
+    const elections = new ElectionWatch({
+      ...this.#options,
+      nodeCount: () => follower?.table?.nodes.size ?? 0,
+      onElected: (leaderAddr) => {
+        this.#next = leaderAddr;
+        this.#wake.raise();
+        child.abort(unavailable(`the managers have elected ${leaderAddr}`));
+      },
+      signal: streams.signal,
+    });
     executor.connect?.((taskId, until) =>
       link.client.taskFiles({ taskId }, { signal: AbortSignal.any([until, streams.signal]) }),
     );
@@ -401,7 +411,7 @@ export class Agent {
               this.#isFallbackRouter = isFallbackRouter === true;
               this.#retries.heartbeatMs = periodMs;
             },
-            onMessage: (message) => this.#onMessage(message, { address, streams }),
+            onMessage: (message) => this.#onMessage(message, { address, elections, streams }),
           },
           streams.signal,
         );
@@ -422,7 +432,7 @@ export class Agent {
 
   async #onMessage(
     message: SessionMessage,
-    from: { readonly address: string; readonly streams: Streams },
+    from: { readonly address: string; readonly elections: ElectionWatch; readonly streams: Streams },
   ): Promise<void> {
     if (this.#connection.kind !== "connected") {
       this.#options.logger.info("manager session established", { manager: from.address });
@@ -434,6 +444,8 @@ export class Agent {
       this.#node = normalizeNode(message.node);
       this.#options.onNode?.(this.#node, message.trust);
     }
+    const others = message.managers.filter((address) => address !== from.address);
+    if (message.term !== undefined) from.elections.follow(others, message.term);
     await this.#managers.replace(message.managers);
     for (const request of message.streams) from.streams.open(request);
   }

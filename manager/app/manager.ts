@@ -46,6 +46,7 @@ import { type OpenState, type RaftGroup, networkOf, openState } from "./startup/
 import { type ManagerServices, managerServices } from "./rpc/manager-services.ts";
 import type { ManagerNetwork, RaftTransport } from "../mechanisms/peers/network.ts";
 import { type HistoryQueries, createHistoryQueries } from "../control/history/handlers.ts";
+import { ResponsiveHosts } from "../mechanisms/dispatcher/liveness/responsive-hosts.ts";
 import { Peers } from "../mechanisms/peers/peers.ts";
 import type { RaftStorage } from "../persistence/replication/storage/raft-storage.ts";
 import type { ReplicatedLog } from "../persistence/replication/replicated-log.ts";
@@ -257,11 +258,15 @@ export class Manager implements GroupManager {
       isServing: () => this.#leadership.leading !== undefined,
     });
     group.spawn((stop) => stallClock.run(stop));
+    const { probeHost: probe } = this.#network;
+    const responsiveHosts = probe && new ResponsiveHosts({ store: this.#store, clock, probe, ownNodeId: this.nodeId });
+    group.spawn(async (stop) => responsiveHosts?.run(stop));
     group.spawn((stop) =>
       runLeaderTerms(
         {
           ...deps,
           stallClock,
+          responsiveHosts,
           queryTag: this.#options.queryTag,
           verifyImage: this.#options.verifyImage,
           exchangeNonce: this.#options.exchangeNonce,

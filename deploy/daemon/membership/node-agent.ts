@@ -102,6 +102,7 @@ export class NodeAgent {
           routers: createClient(RoutersService, channel),
           images: createClient(ImageSourcesService, channel),
           ca: createClient(NodeCaService, channel),
+          nextLeader: (term, signal) => nextLeader(channel, term, signal),
           isConnected: () => isConnected(channel),
           close: () => channel.close(),
         };
@@ -176,4 +177,11 @@ export class NodeAgent {
     // Any failure was already reported through onFailure.
     await this.#group.join().catch(() => undefined);
   }
+}
+
+async function nextLeader(channel: RpcChannel, term: number, signal: AbortSignal): Promise<string> {
+  const { LeadershipService } = await import("../../../proto/gen/leadership.ts");
+  for await (const { leaderAddr } of createClient(LeadershipService, channel).nextLeader({ term }, { signal }))
+    return leaderAddr;
+  throw unavailable("the manager named no leader");
 }

@@ -39,7 +39,9 @@ export function assembleTerm(options: LeaderServicesOptions): Term {
     ownAddr: options.advertiseAddr ?? log.self.addr,
     hasMovingTasks,
     logger: logger.child("dispatcher"),
-    ...(probeHost === undefined ? {} : { hosts: { probe: probeHost, probeLock, ownNodeId: leaderId } }),
+    ...(probeHost === undefined
+      ? {}
+      : { hosts: { probe: probeHost, probeLock, responsive: options.responsiveHosts, ownNodeId: leaderId } }),
   });
   sources.subscribe((nodeId) => dispatcher.peerChanged(nodeId));
   const { routerReports } = dispatcher;

@@ -123,16 +123,25 @@ export class LeaderLocator {
     if (!confirmsLeader(this.#options.log.members())) await this.change(2 * ELECTION_MS, signal);
   }
 
+  /** Waits for the leader of a later term. */
+  async electedAfter(earlierTerm: number, signal: AbortSignal): Promise<Member> {
+    for (;;) {
+      const { leader, term } = this.#options.log.status();
+      if (leader !== undefined && term > earlierTerm) return leader;
+      await this.change(undefined, signal);
+    }
+  }
+
   /** Resolves at the next leadership change or after `ms`. Rejects with the signal's reason. */
-  async change(ms: number, signal: AbortSignal): Promise<void> {
+  async change(ms: number | undefined, signal: AbortSignal): Promise<void> {
     const changed = Promise.withResolvers<unknown>();
     const wake = (): void => changed.resolve(undefined);
-    const cancel = this.#options.clock.after(ms, wake);
+    const cancel = ms === undefined ? undefined : this.#options.clock.after(ms, wake);
     this.#waiting.add(wake);
     try {
       await abortable(changed.promise, signal);
     } finally {
-      cancel();
+      cancel?.();
       this.#waiting.delete(wake);
     }
   }

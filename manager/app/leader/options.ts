@@ -17,6 +17,7 @@ import type { Random } from "../../../proto/base/random.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { HostProbe } from "../../mechanisms/dispatcher/liveness/host-watch.ts";
 import type { LockProbe } from "../../mechanisms/dispatcher/liveness/locked-managers.ts";
+import type { ResponsiveHosts } from "../../mechanisms/dispatcher/liveness/responsive-hosts.ts";
 import type { Probe } from "../../lifecycle/membership/handlers.ts";
 import type { StallSource } from "../../operations/stall-clock.ts";
 
@@ -44,6 +45,7 @@ export interface LeaderServicesOptions {
   readonly probe: Probe;
   /** If unset, only heartbeats detect dead nodes. */
   readonly probeHost?: HostProbe;
+  readonly responsiveHosts?: ResponsiveHosts | undefined;
   readonly probeLock?: LockProbe | undefined;
   /** host:port where other nodes reach this manager. Defaults to the address in the log. */
   readonly advertiseAddr?: string;

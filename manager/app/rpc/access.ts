@@ -6,6 +6,7 @@ import type { NodeCaService } from "../../../proto/gen/ca.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import type { DispatcherService } from "../../../proto/gen/dispatcher.ts";
 import type { HistorySegmentsService } from "../../../proto/gen/history-segments.ts";
+import type { LeadershipService } from "../../../proto/gen/leadership.ts";
 import type { NetworksService } from "../../../proto/gen/networks.ts";
 import type { RaftMembershipService, RaftService } from "../../../proto/gen/raft.ts";
 import type { RoutersService } from "../../../proto/gen/routes.ts";
@@ -21,6 +22,7 @@ const ANYONE: readonly CallerKind[] = ["anonymous", "worker", "manager"];
 interface AccessTable {
   readonly control: Access<ControlService>;
   readonly dispatcher: Access<DispatcherService>;
+  readonly leadership: Access<LeadershipService>;
   readonly networks: Access<NetworksService>;
   readonly routers: Access<RoutersService>;
   readonly imageSources: Access<ImageSourcesService>;
@@ -48,6 +50,9 @@ export const ACCESS: AccessTable = {
     disarmVolumeLease: NODES,
     reportHost: NODES,
     leave: NODES,
+  },
+  leadership: {
+    nextLeader: NODES,
   },
   networks: {
     table: NODES,

@@ -4,6 +4,7 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { ImageSourcesService } from "../../../proto/gen/blobs.ts";
 import { type DispatcherService, SessionMessage } from "../../../proto/gen/dispatcher.ts";
+import type { LeadershipService } from "../../../proto/gen/leadership.ts";
 import type { NetworksService } from "../../../proto/gen/networks.ts";
 import type { RoutersService } from "../../../proto/gen/routes.ts";
 import { releaseOfVersion } from "../../../proto/model/levels.ts";
@@ -33,8 +34,10 @@ export function dispatcherHandlers({ leadership, managers }: AgentHandlersOption
       checkSupported("this node", releaseOfVersion(request.description?.engineVersion ?? ""));
       await leadership.whileUnreachable(context.signal);
       const found = await leadership.leaderWait().find(context.signal);
-      if (found.kind === "here") yield* found.leading.dispatcher.handlers.session(request, context);
-      else yield SessionMessage.create({ managers: managers(), leaderAddr: found.member.addr });
+      if (found.kind === "there") yield SessionMessage.create({ managers: managers(), leaderAddr: found.member.addr });
+      else
+        for await (const message of found.leading.dispatcher.handlers.session(request, context))
+          yield { ...message, term: found.leading.term };
     },
     heartbeat: (request, context) => Promise.try(() => leader(context).handlers.heartbeat(request, context)),
     updateTaskStatus: (request, context) =>
@@ -60,6 +63,18 @@ export function dispatcherHandlers({ leadership, managers }: AgentHandlersOption
       Promise.try(() => leader(context).handlers.disarmVolumeLease(request, context)),
     reportHost: (request, context) => Promise.try(() => leader(context).handlers.reportHost(request, context)),
     leave: (request, context) => Promise.try(() => leader(context).handlers.leave(request, context)),
+  };
+}
+
+/** Handlers for elections, which every manager serves. */
+export function leadershipHandlers({
+  leadership,
+}: Pick<AgentHandlersOptions, "leadership">): Handlers<LeadershipService> {
+  return {
+    async *nextLeader({ term }, context) {
+      rejectForwarded(context);
+      yield { leaderAddr: (await leadership.electedAfter(term, context.signal)).addr };
+    },
   };
 }
 

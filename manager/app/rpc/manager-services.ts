@@ -5,6 +5,7 @@ import { ImageSourcesService } from "../../../proto/gen/blobs.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import { DispatcherService } from "../../../proto/gen/dispatcher.ts";
 import { CachingNetworksService } from "../../mechanisms/dispatcher/network/encoding.ts";
+import { LeadershipService } from "../../../proto/gen/leadership.ts";
 import { RaftMembershipService } from "../../../proto/gen/raft.ts";
 import { RoutersService } from "../../../proto/gen/routes.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
@@ -17,7 +18,13 @@ import { confirmsLeader } from "../../persistence/replication/membership-view.ts
 import type { ReplicatedLog } from "../../persistence/replication/replicated-log.ts";
 import type { Store, StoreEvent } from "../../persistence/store/store.ts";
 import { ACCESS } from "./access.ts";
-import { dispatcherHandlers, imageSourcesHandlers, networksHandlers, routersHandlers } from "./agent-handlers.ts";
+import {
+  dispatcherHandlers,
+  imageSourcesHandlers,
+  leadershipHandlers,
+  networksHandlers,
+  routersHandlers,
+} from "./agent-handlers.ts";
 import { checkForwarder, checkOperator } from "../../mechanisms/peers/authorization.ts";
 import { leaderProxy } from "./leader-proxy.ts";
 import { CONTROL_READS } from "../leader/linearizable.ts";
@@ -93,6 +100,7 @@ export function managerServices({ leadership, log, peers, store }: Deps): Manage
     register(server) {
       server.add(ControlService, control, ACCESS.control);
       server.add(DispatcherService, dispatcher, ACCESS.dispatcher);
+      server.add(LeadershipService, leadershipHandlers({ leadership }), ACCESS.leadership);
       server.add(CachingNetworksService, networks, ACCESS.networks);
       server.add(RoutersService, routers, ACCESS.routers);
       server.add(ImageSourcesService, imageSources, ACCESS.imageSources);

@@ -1,5 +1,6 @@
 // A fake manager for agent tests. It serves the dispatcher's RPCs in process, from queues that the test fills.
 
+import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { Queue } from "../../../proto/base/queue.ts";
 import {
@@ -64,9 +65,25 @@ export class FakeManager {
     const failure = { error: new SwarmError("Unavailable", "the connection was lost") };
     this.#messages.end(failure);
     this.#assignments.end(failure);
+    this.dropUnnoticed();
+  }
+
+  /** Leaves the open calls hanging, as if the host lost power. Later calls work. */
+  dropUnnoticed(): void {
     this.#messages = new Queue(100);
     this.#assignments = new Queue(100);
     this.#sequence = 0;
+  }
+
+  /** Each ends a pending call of `nextLeader` with the given address. */
+  electionWaiters: readonly ((leaderAddr: string) => void)[] = [];
+
+  nextLeader(signal: AbortSignal): Promise<string> {
+    const { promise, resolve } = Promise.withResolvers<string>();
+    this.electionWaiters = [...this.electionWaiters, resolve];
+    return abortable(promise, signal).finally(() => {
+      this.electionWaiters = this.electionWaiters.filter((each) => each !== resolve);
+    });
   }
 
   /** Called when the node announces that it is leaving. */

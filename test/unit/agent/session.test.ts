@@ -51,7 +51,11 @@ async function withAgent(
       dialled.push(address);
       const manager = managers[address];
       assert.ok(manager !== undefined);
-      return { client: manager.client, close: () => undefined };
+      return {
+        client: manager.client,
+        nextLeader: (_term, signal) => manager.nextLeader(signal),
+        close: () => undefined,
+      };
     },
     executor,
     clock,
@@ -195,6 +199,28 @@ test("an agent dials immediately when it learns that a manager is starting", asy
     await spinUntil(() => agent.connection.kind === "connected");
     assert.equal(dialled.length, before + 1);
   });
+});
+
+test("an agent leaves a leader that has gone silent as soon as another manager reports an election", async () => {
+  const addresses = ["m1:2377", "m2:2377", "m3:2377"];
+  await withAgent(async ({ agent, clock, managers }) => {
+    const current = (): string => (agent.connection.kind === "connected" ? agent.connection.manager : "");
+    await spinUntil(() => current() !== "");
+    for (let term = 1; term <= 10; term += 1) {
+      const [witness = "", successor = ""] = addresses.filter((address) => address !== current());
+      managers[current()]?.say({ managers: addresses, term });
+      await spinUntil(() => agent.managers.length === 3);
+      await clock.advance(100);
+      await spinUntil(() => managers[witness]?.electionWaiters.length === 1);
+      managers[current()]?.dropUnnoticed();
+      managers[witness]?.electionWaiters[0]?.(successor);
+      await spinUntil(() => current() === successor);
+      assert.deepEqual(
+        Object.values(managers).flatMap(({ electionWaiters }) => electionWaiters),
+        [],
+      );
+    }
+  }, addresses);
 });
 
 test("an agent backs off when managers redirect it to each other", async () => {

@@ -40,7 +40,10 @@ function directProbe(clock: Clock): HostProbe {
         settle();
       };
       const abort = (): void => end(() => reject(signal.reason as Error));
-      const cancel = clock.after(timeoutMs, () => end(() => resolve("silent")));
+      // After a stall of this process, timers fire before the sockets are polled, so the response may be waiting.
+      let cancel = clock.after(timeoutMs, () => {
+        cancel = clock.after(0, () => end(() => resolve("silent")));
+      });
       signal.addEventListener("abort", abort, { once: true });
       socket.once("connect", () => end(() => resolve("answered")));
       socket.once("error", ({ code = "" }: NodeJS.ErrnoException) =>

@@ -82,13 +82,16 @@ export class HostWatch {
     this.#options = options;
   }
 
-  /** Starts watching a node at this IP address. It is probed immediately unless many nodes arrive together. */
-  follow(nodeId: string, addr: string): void {
+  /**
+   * Starts watching a node at this IP address. It is probed immediately unless many nodes arrive together. `answers`
+   * says that the host is known to respond to this manager's probes.
+   */
+  follow(nodeId: string, addr: string, { answers = false }: { readonly answers?: boolean } = {}): void {
     if (this.#hosts.get(nodeId)?.addr === addr) return;
     this.forget(nodeId);
     const nowMs = this.#options.clock.monotonicMs();
     const over = new AbortController();
-    const host = { nodeId, addr, over, answers: false, isProbing: false, lastSeenMs: nowMs, dueMs: Infinity };
+    const host = { nodeId, addr, over, answers, isProbing: false, lastSeenMs: -Infinity, dueMs: Infinity };
     this.#hosts.set(nodeId, host);
     this.#added.raise();
     if (nowMs < this.#nextArrivalMs) return;

@@ -1,6 +1,6 @@
 // Tracks node liveness. Heartbeats keep a node ready, and missed ones mark it down (sooner if its host also fails
 // probes). After a day its tasks are orphaned. A new leader marks ready nodes as unknown and gives them twice the usual
-// time to register, or more in a large cluster.
+// time to register, or more in a large cluster, unless a host that used to respond to its probes no longer does.
 
 import type { Clock } from "../../../../proto/base/clock.ts";
 import { aborted } from "../../../../proto/base/abort.ts";
@@ -13,7 +13,7 @@ import { DEFAULTS } from "../../../../proto/model/defaults.ts";
 import { isNodeRestarting } from "../../../../proto/model/maintenance/state.ts";
 import { LEFT_MESSAGE } from "../../../../proto/model/monitoring/conditions.ts";
 import { disconnectDeadline } from "../../../../proto/model/service/disconnect.ts";
-import type { NormalizedTask } from "../../../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedTask } from "../../../../proto/model/objects.ts";
 import { extraRegistrationMs } from "../../../../proto/model/registration.ts";
 import { wantsToRun } from "../../../../proto/model/task/state.ts";
 import type { Store } from "../../../persistence/store/store.ts";
@@ -26,6 +26,7 @@ import { type HostProbe, HostWatch, HOST_DEAD_MS } from "./host-watch.ts";
 import { type LockProbe, LockedManagers } from "./locked-managers.ts";
 import { NatHosts } from "./nat-hosts.ts";
 import { ReconnectGrace } from "./reconnect-grace.ts";
+import type { ResponsiveHosts } from "./responsive-hosts.ts";
 import { hostSilent, nodeLeft, nodeLocked, nodeState, taskOrphaned, withLock } from "../node-writes.ts";
 
 /** How long the tasks of a down node can still come back. */
@@ -50,6 +51,8 @@ export interface NodeLivenessOptions {
 export interface HostsOptions {
   readonly probe: HostProbe;
   readonly probeLock?: LockProbe | undefined;
+  /** If unset, a host is declared dead only after its node has registered with this leader. */
+  readonly responsive?: Pick<ResponsiveHosts, "has"> | undefined;
   /** The leader's own node, which is not probed. */
   readonly ownNodeId: string;
 }
@@ -157,6 +160,7 @@ export class NodeLiveness {
       this.#loadNodes();
       const group = new Group(signal);
       group.spawn((stop) => this.#hosts?.run(stop) ?? aborted(stop));
+      this.#watchUnknown();
       group.spawn((stop) => this.#downHosts?.run(stop) ?? aborted(stop));
       group.spawn((stop) => this.#locked?.run(stop) ?? aborted(stop));
       group.spawn((stop) => this.#probeUnknown(stop));
@@ -192,6 +196,18 @@ export class NodeLiveness {
     for (const nodeId of homeless)
       if (view.nodes.get(nodeId) === undefined)
         this.#orphanTasks(nodeId, `node ${nodeId} was removed from the cluster`);
+  }
+
+  #watchUnknown(): void {
+    const { hosts, store } = this.#options;
+    const known = store
+      .view()
+      .nodes.all()
+      .filter((node) => this.#unknown.has(node.id) && hosts?.responsive?.has(node) === true);
+    // Only the first few are probed at once, and the previous leader is the likeliest to be dead.
+    const isManager = ({ managerStatus }: NormalizedNode): number => Number(managerStatus !== undefined);
+    for (const { id, status } of known.sort((a, b) => isManager(b) - isManager(a)))
+      this.#hosts?.follow(id, status.addr, { answers: true });
   }
 
   async #probeUnknown(signal: AbortSignal): Promise<void> {
@@ -232,6 +248,7 @@ export class NodeLiveness {
   }
 
   #hostDead(nodeId: string): void {
+    this.#unknown.delete(nodeId);
     this.#heartbeats.forget(nodeId);
     this.#down(nodeId, `the host has not responded for ${HOST_DEAD_MS / 1_000} s`);
   }

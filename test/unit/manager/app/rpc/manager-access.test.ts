@@ -18,7 +18,8 @@ test("every method has an access rule, and every rule has a method", () => {
 
 test("workers and anonymous callers never reach the control API, and anonymous callers reach only the CA", () => {
   for (const kinds of Object.values(ACCESS.control)) assert.deepEqual([...kinds].sort(), ["local", "manager", "user"]);
-  for (const kinds of Object.values(ACCESS.dispatcher)) assert.deepEqual([...kinds].sort(), ["manager", "worker"]);
+  for (const kinds of Object.values({ ...ACCESS.dispatcher, ...ACCESS.leadership }))
+    assert.deepEqual([...kinds].sort(), ["manager", "worker"]);
   for (const kinds of Object.values(ACCESS.nodeCa)) assert.ok(!kinds.includes("local"));
   for (const kinds of Object.values({ ...ACCESS.raft, ...ACCESS.raftMembership })) assert.deepEqual(kinds, ["manager"]);
 });

@@ -4,6 +4,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Dispatcher } from "../../../../../manager/mechanisms/dispatcher/dispatcher.ts";
+import type { HostProbe } from "../../../../../manager/mechanisms/dispatcher/liveness/host-watch.ts";
+import { ResponsiveHosts } from "../../../../../manager/mechanisms/dispatcher/liveness/responsive-hosts.ts";
 import { StreamBroker } from "../../../../../manager/mechanisms/dispatcher/stream-broker.ts";
 import type { Store } from "../../../../../manager/persistence/store/store.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
@@ -26,6 +28,18 @@ class World {
   readonly mute = new Set<string>();
   readonly #stop = new AbortController();
   readonly #sessions = new Map<string, AbortController>();
+  readonly #probe: HostProbe = async (addr, { timeoutMs, signal }) => {
+    this.asked.add(addr);
+    const isDark = this.dark.has(addr);
+    await this.clock.sleep(isDark ? timeoutMs : 1, signal);
+    return isDark ? "silent" : "answered";
+  };
+  readonly #responsive = new ResponsiveHosts({
+    store: this.store,
+    clock: this.clock,
+    probe: this.#probe,
+    ownNodeId: "leader",
+  });
   readonly #dispatcher = this.#makeDispatcher();
   #running: Promise<void> | undefined;
 
@@ -35,6 +49,21 @@ class World {
     this.#running = this.#dispatcher.run(this.#stop.signal);
     await settled();
     for (const id of NODES) await this.register(id);
+  }
+
+  /** Stores the nodes as ready, as an earlier leader did, and probes them as a follower. */
+  async follow(): Promise<void> {
+    await addCluster(this.store);
+    for (const id of NODES)
+      await addNode(this.store, id, { status: { state: NodeStatus_State.READY, message: "", addr: addrOf(id) } });
+    this.#responsive.run(this.#stop.signal).catch(() => undefined);
+    await this.clock.advance(1_000);
+  }
+
+  async lead(registering: readonly string[]): Promise<void> {
+    this.#running = this.#dispatcher.run(this.#stop.signal);
+    await this.clock.advance(200);
+    for (const id of registering) await this.register(id);
   }
 
   async register(nodeId: string): Promise<void> {
@@ -95,15 +124,7 @@ class World {
       random,
       logger: silentLogger,
       streams: new StreamBroker({ clock, random }),
-      hosts: {
-        ownNodeId: "leader",
-        probe: async (addr, { timeoutMs, signal }) => {
-          this.asked.add(addr);
-          const isDark = this.dark.has(addr);
-          await clock.sleep(isDark ? timeoutMs : 1, signal);
-          return isDark ? "silent" : "answered";
-        },
-      },
+      hosts: { ownNodeId: "leader", probe: this.#probe, responsive: this.#responsive },
     });
   }
 }
@@ -166,5 +187,44 @@ test("a manager cut off from all nodes relies on heartbeats, and never probes it
   await w.clock.advance(9_000);
   for (const id of NODES) assert.equal(w.state(id), NodeStatus_State.READY);
   assert.ok(!w.asked.has(addrOf("leader")));
+  await w.finish();
+});
+
+test("a new leader needs five seconds for the hosts that died before its election", async () => {
+  const w = new World();
+  await w.follow();
+  // The follower's next probes fail, just before the election.
+  await w.clock.advance(29_000);
+  for (const id of ["n1", "n2"]) w.dark.add(addrOf(id));
+  await w.clock.advance(2_000);
+  await w.lead(["leader"]);
+  assert.ok((await w.untilDown("n1")) <= 4_500);
+  assert.ok((await w.untilDown("n2")) <= 500);
+  assert.equal(w.store.view().nodes.get("n1")?.status.hostAnswers, undefined);
+  assert.equal(w.state("n3"), NodeStatus_State.UNKNOWN);
+  await w.finish();
+});
+
+test("a new leader waits for a paused daemon, a host behind a firewall and one with a short outage", async () => {
+  const w = new World();
+  w.dark.add(addrOf("n2"));
+  await w.follow();
+  w.dark.add(addrOf("n3"));
+  await w.lead(["leader"]);
+  await w.clock.advance(3_000);
+  w.dark.delete(addrOf("n3"));
+  await w.clock.advance(20_000);
+  for (const id of ["n1", "n2", "n3"]) assert.equal(w.state(id), NodeStatus_State.UNKNOWN);
+  await w.finish();
+});
+
+test("a new leader waits for a host that stopped responding to probes while its node stayed ready", async () => {
+  const w = new World();
+  await w.follow();
+  w.dark.add(addrOf("n1"));
+  await w.clock.advance(65_000);
+  await w.lead(["leader"]);
+  await w.clock.advance(10_000);
+  assert.equal(w.state("n1"), NodeStatus_State.UNKNOWN);
   await w.finish();
 });
