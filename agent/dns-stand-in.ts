@@ -3,6 +3,7 @@
 
 import { NetworkWorker } from "../native/index.ts";
 import { systemClock as clock } from "../proto/base/clock.ts";
+import { openLogOutput } from "../proto/base/log-output.ts";
 import { createLogger } from "../proto/base/log.ts";
 import { systemRandom as random } from "../proto/base/random.ts";
 import { hostDnsServers as hostServers } from "./container/host-files.ts";
@@ -13,7 +14,7 @@ const logger = createLogger({
   component: "dns-stand-in",
   level: "warn",
   now: () => clock.now(),
-  write: (line) => process.stderr.write(line),
+  write: openLogOutput(),
 });
 const stopping = new AbortController();
 process.on("SIGTERM", () => stopping.abort());

@@ -25,6 +25,7 @@ import { ControlService } from "../../proto/gen/control.ts";
 import { LocalService } from "../../proto/gen/local.ts";
 import { RpcServer, localCaller } from "../../proto/rpc/server.ts";
 import { isInstalled } from "../../proto/base/installed.ts";
+import { openLogOutput } from "../../proto/base/log-output.ts";
 import { VERSION } from "../version.ts";
 import { AuditLog } from "./access/audit/log.ts";
 import { auditNodeChanges } from "./access/audit/node-changes.ts";
@@ -63,7 +64,7 @@ async function serve(options: DaemonOptions, settings: object): Promise<void> {
     component: "tsswarmd",
     level: options.logLevel,
     now: () => systemClock.now(),
-    write: (line) => process.stderr.write(line),
+    write: openLogOutput(),
   });
   const stopping = new AbortController();
   const stop = (): void => stopping.abort();

@@ -26,6 +26,7 @@ export const SLOW_UNIT_TESTS: FileList = {
   "orchestrator/drain.test.ts": "many random drains",
   "placement/rebalance.test.ts": "many random rebalance plans",
   "membership/roles.test.ts": "simulates long leader changes",
+  "base/log-output.test.ts": "starts Node.js processes",
   "autolock/rewrap.test.ts": "simulates a crash at every disk call",
   "autolock/trashed-secrets.test.ts": "derives keys with scrypt",
   "runner/changed.test.ts": "reads every test several times",
