@@ -65,7 +65,13 @@ export function createVolumes(options: SubsystemOptions, events: EventBus, acces
       events.publish({ type: "volume", action, id: name, attributes: { driver } }),
   });
   const { environment } = options.registries;
-  const { repositories, restic } = lazyRestic({ dir: join(stateDir, "restic"), environment, clock, random });
+  const { repositories, restic } = lazyRestic({
+    dir: join(stateDir, "restic"),
+    memoryDir: join(runDir, "restic"),
+    environment,
+    clock,
+    random,
+  });
   const leases = new VolumeLeases({ ...options, setRefusing: access.setRefusing, volumes, logger });
   const volumeReporter = new VolumeReporter({ volumes, fetchSeed: access.fetchSeed, clock, logger });
   const flushReports = (until: AbortSignal): Promise<void> => volumeReporter.flush(until);

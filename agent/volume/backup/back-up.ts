@@ -5,7 +5,7 @@ import { withDeadline } from "../../../proto/base/abort.ts";
 import { assert } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { containerIdOf } from "../../../proto/base/container-id.ts";
-import { errorText, preconditionError } from "../../../proto/base/errors.ts";
+import { errorText, hasReason, preconditionError } from "../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import { asWarning } from "../../../proto/base/warning.ts";
 import type { TaskCommand } from "../../../proto/gen/volume-jobs.ts";
@@ -64,8 +64,17 @@ export function backupHandler(deps: BackupDeps): JobHandler {
         const list = await packList({ record, path: deps.copies.find(job.volume).path });
         return backUp(remote, { ...files, record, list, node: deps.hostname(), clusterId }, run);
       };
-      const inPlace = await readInPlace({ copies: deps.copies, name: job.volume }, store, signal);
-      return inPlace ?? deps.withSnapshot(job.volume, (dir) => store({ dir, signal }), signal);
+      const source = { copies: deps.copies, name: job.volume };
+      const inPlace = await readInPlace(source, store, signal);
+      if (inPlace !== undefined) return inPlace;
+      try {
+        return await deps.withSnapshot(job.volume, (dir) => store({ dir, signal }), signal);
+      } catch (error) {
+        if (!hasReason(error, "no-space")) throw error;
+        const withoutCopy = await readInPlace({ ...source, evenIfUsed: true }, store, signal);
+        if (withoutCopy === undefined) throw error;
+        return withoutCopy;
+      }
     },
   };
 }

@@ -1,7 +1,7 @@
-// Lets a backup read a plain volume that nothing uses, without the copy that a snapshot needs.
+// Lets a backup read a plain volume that nothing changes, without the copy that a snapshot needs.
 
 import { join } from "node:path";
-import { measureTree } from "../../../native/index.ts";
+import { measureTree, syncFileSystem } from "../../../native/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { kindOf } from "../backends.ts";
 import { DATA } from "../record.ts";
@@ -20,9 +20,16 @@ export interface Files {
   readonly verify?: () => Promise<void>;
 }
 
+interface Source {
+  readonly copies: Pick<VolumeCopies, "find" | "pinned" | "whileIdle">;
+  readonly name: string;
+  /** Also reads a volume that containers use. It succeeds only if they change nothing meanwhile. */
+  readonly evenIfUsed?: boolean;
+}
+
 /** Returns undefined if the volume needs a snapshot, also if that turns out only while it is read. */
 export async function readInPlace<T>(
-  { copies, name }: { readonly copies: Pick<VolumeCopies, "find" | "pinned" | "whileIdle">; readonly name: string },
+  { copies, evenIfUsed = false, name }: Source,
   read: (files: Files) => Promise<T>,
   parent: AbortSignal,
 ): Promise<T | undefined> {
@@ -32,6 +39,8 @@ export async function readInPlace<T>(
   const dir = join(path, DATA);
   const attempt = async (signal: AbortSignal): Promise<T | undefined> => {
     const before = await measureTree(dir, signal);
+    // A write to a mapped page changes the file's times only if the page is clean.
+    if (evenIfUsed) await syncFileSystem(dir, signal);
     // Processes on the host, and containers with a bind mount, can still write.
     const verify = async (): Promise<void> => {
       if (!(await isUnchanged(dir, before, signal))) throw disturbed("the volume changed while it was read");
@@ -43,7 +52,8 @@ export async function readInPlace<T>(
       throw error;
     }
   };
-  return copies.pinned({ name, reason: "a backup" }, () => copies.whileIdle(name, attempt, parent), parent);
+  const use = (): Promise<T | undefined> => (evenIfUsed ? attempt(parent) : copies.whileIdle(name, attempt, parent));
+  return copies.pinned({ name, reason: "a backup" }, use, parent);
 }
 
 /** With a mount inside or a hard link from outside, the counts would differ from those of the restored files. */

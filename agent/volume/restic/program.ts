@@ -58,6 +58,7 @@ export function resticProgram(
 ): Omit<ConfinedProgram, "path"> {
   const isLocal = isDirectory(repository);
   const remote = isSftp(repository) ? `sftp:${SSH_HOST}:${sftpSettingsOf(repository).path}` : repository.url;
+  const { cache } = host;
   const env = {
     ...Object.fromEntries(PROXY_VARIABLES.map((name) => [name, host.environment[name] ?? ""])),
     RESTIC_REPOSITORY: isLocal ? "/repository" : remote,
@@ -69,12 +70,18 @@ export function resticProgram(
     AWS_DEFAULT_REGION: repository.region,
     // Unlike --cacert, this adds to the authorities in the system's directory.
     ...(repository.caPem !== "" && { SSL_CERT_FILE: `/scratch/${CA_FILE}` }),
-    TMPDIR: "/scratch",
+    // The program's own /tmp is in memory.
+    TMPDIR: cache === undefined ? "/tmp" : "/scratch",
     TZ: "UTC",
     USER: "root",
   };
   return {
-    args: [...(isSftp(repository) ? [SSH_OPTION] : []), ...(access === "write" ? [] : ["--no-lock"]), ...args],
+    args: [
+      ...(isSftp(repository) ? [SSH_OPTION] : []),
+      ...(access === "write" ? [] : ["--no-lock"]),
+      ...(cache === undefined ? ["--no-cache"] : []),
+      ...args,
+    ],
     env: Object.fromEntries(Object.entries(env).filter(([, value]) => value !== "")),
     network: !isLocal,
     ignoreLabels: access === "extract",
@@ -82,7 +89,7 @@ export function resticProgram(
     lowPriority: ["backup", "check", "prune"].includes(args[0] ?? ""),
     mounts: [
       { source: host.scratch, target: "/scratch", writable: true },
-      ...(access === "extract" ? [] : [{ source: host.cache, target: "/cache", writable: true }]),
+      ...(access === "extract" || cache === undefined ? [] : [{ source: cache, target: "/cache", writable: true }]),
       ...(isLocal ? [{ source: repository.url, target: "/repository", writable: access === "write" }] : []),
       ...mounts,
     ],

@@ -26,6 +26,8 @@ export const LONG: Limits = { stallMs: 600_000, progressBytes: 2 ** 20 };
 export interface ResticOptions {
   /** For the cache and temporary files. */
   readonly dir: string;
+  /** A directory in memory, for the few small files that a run needs when the disk is full. */
+  readonly memoryDir?: string;
   /** Only its proxy settings are used. */
   readonly environment: Environment;
   readonly clock: Clock;
@@ -97,8 +99,11 @@ export class Restic {
   }
 
   #queued(repository: BackupRepository, command: Command, signal: AbortSignal): Promise<Outcome> {
+    // A stream, such as an image's layer, may be too large for memory.
+    const isSmall = Object.values(command.files ?? {}).every((content) => typeof content === "string");
+    const memoryDir = isSmall ? this.options.memoryDir : undefined;
     const once = (): Promise<Outcome> =>
-      this.#workspace.use((dirs) => this.#once({ repository, command, dirs }, signal));
+      this.#workspace.use((dirs) => this.#once({ repository, command, dirs }, signal), memoryDir);
     return command.limits === SHORT ? this.#shortRuns.run(once, signal) : once();
   }
 

@@ -5,6 +5,7 @@ import { removeLargeTree } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { because } from "../../../proto/base/reason.ts";
 import { DATA } from "../record.ts";
 import type { StoredVolume, VolumeCopies, VolumeStaging, WithSnapshot } from "../types.ts";
 import { rsyncPath } from "./command.ts";
@@ -44,7 +45,7 @@ export function plainSnapshots(deps: SnapshotDeps): WithSnapshot {
       await copies.pinned({ name, reason: "a backup" }, fill, signal).catch((error: unknown) => {
         if (!isDiskFull(error)) throw error;
         const message = `the disk filled up during a snapshot of volume ${name}; free some space on the node`;
-        throw new SwarmError("ResourceExhausted", message, { cause: error });
+        throw new SwarmError("ResourceExhausted", message, { cause: error, reason: because("no-space") });
       });
       return await read(join(path, DATA));
     } finally {
