@@ -22,6 +22,8 @@ export interface DaemonClient extends Pick<Transports, "local" | "control"> {
   readonly onNode?: (ref: string) => DaemonClient;
   /** A client that may use any manager of the context, for a command that otherwise stays with the first. */
   readonly onAnyManager?: () => DaemonClient;
+  /** See `Transports.upload`. */
+  readonly upload: NonNullable<Transports["upload"]>;
   readonly isRemote: () => Promise<boolean>;
   /** Says how later calls confirm protected stacks. Until then, a deployer's call that needs such a name fails. */
   readonly confirmStacks: (confirmation: StackConfirmation) => void;
@@ -50,6 +52,7 @@ export function createDaemonClient(unchecked: Transports): DaemonClient {
     confirmStacks: (confirmation) => {
       confirming = confirmingStacks(confirmation);
     },
+    upload: transports.upload ?? ((send) => send()),
     isRemote: () => isRemote(transports),
     isLimitedUser: async () =>
       (await transports.mayBeUser?.()) === true &&

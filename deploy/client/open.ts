@@ -65,6 +65,7 @@ export function openClient(
     http: async () => (await transports()).http(),
     mayBeUser: async () => (await (await transports()).mayBeUser?.()) ?? false,
     socketPath: async () => (await transports()).socketPath?.(),
+    upload: async (send, options) => (await transports()).upload?.(send, options) ?? send(),
     signal: calls.signal,
   });
   const prepare = async (name: string): Promise<void> => {

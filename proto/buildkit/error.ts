@@ -16,8 +16,8 @@ export class GrpcError extends SwarmError {
   readonly status: number;
   readonly excerpt: Excerpt | undefined;
 
-  constructor(status: number, message: string, excerpt?: Excerpt) {
-    super(status === STATUS.unavailable ? "Unavailable" : "FailedPrecondition", message);
+  constructor(status: number, message: string, excerpt?: Excerpt, reason?: SwarmError["reason"]) {
+    super(status === STATUS.unavailable ? "Unavailable" : "FailedPrecondition", message, { reason });
     this.status = status;
     this.excerpt = excerpt;
   }

@@ -2,11 +2,14 @@
 
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import { unescape } from "node:querystring";
-import { errorText } from "../base/errors.ts";
+import { errorText, hasReason } from "../base/errors.ts";
+import { because } from "../base/reason.ts";
 import { Failure } from "../gen/buildkit.ts";
 import { type Excerpt, GrpcError, STATUS } from "./error.ts";
 
 const SOURCE_TYPE = "github.com/moby/buildkit/errdefs.Source+json";
+/** Tells our CLI that another manager may succeed. Other clients ignore it. */
+const NO_SPACE = "tsswarm-no-space";
 /** Node rejects headers over 64 KiB. */
 const DETAILS_LENGTH_MAX = 60_000;
 const MESSAGE_LENGTH_MAX = 4_000;
@@ -22,7 +25,11 @@ interface SourceJson {
 export function trailersOf(error: unknown): OutgoingHttpHeaders {
   const { status: code, excerpt } = error instanceof GrpcError ? error : { status: STATUS.unknown };
   const message = shortened(errorText(error)).toWellFormed();
-  const trailers = { "grpc-status": code, "grpc-message": encodeURIComponent(message) };
+  const trailers = {
+    "grpc-status": code,
+    "grpc-message": encodeURIComponent(message),
+    ...(hasReason(error, "no-space") && { [NO_SPACE]: "1" }),
+  };
   if (excerpt === undefined) return trailers;
   const details = [{ typeUrl: SOURCE_TYPE, value: Buffer.from(JSON.stringify(sourceJson(excerpt))) }];
   const packed = Buffer.from(Failure.encode({ code, message, details }).finish()).toString("base64");
@@ -53,7 +60,8 @@ export function failureOf(trailers: IncomingHttpHeaders): GrpcError | undefined 
   if (status === "0") return undefined;
   if (status === undefined) return new GrpcError(STATUS.unavailable, "the build's connection was closed");
   const failure = Failure.decode(Buffer.from(String(packed), "base64"));
-  return new GrpcError(Number(status), unescape(String(message)), excerptIn(failure));
+  const reason = NO_SPACE in trailers ? because("no-space") : undefined;
+  return new GrpcError(Number(status), unescape(String(message)), excerptIn(failure), reason);
 }
 
 export function excerptIn({ details }: Failure): Excerpt | undefined {

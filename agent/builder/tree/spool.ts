@@ -4,7 +4,8 @@
 import { appendFileSync, mkdirSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
 import { blocking, collectChunks } from "../../../native/index.ts";
-import { exhausted } from "../../../proto/base/errors.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { because } from "../../../proto/base/reason.ts";
 import type { Content } from "./content.ts";
 
 const CHECK_BYTES = 32 * 1024 * 1024;
@@ -42,7 +43,9 @@ export function requireFreeSpace(dir: string, bytes: number): void {
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   const { bavail, bsize } = statfsSync(dir);
   if (bavail * bsize - bytes >= FREE_BYTES_MIN) return;
-  throw exhausted(
+  throw new SwarmError(
+    "ResourceExhausted",
     "no space left on device for this build's files: exclude some with .dockerignore, or run tsswarm builder prune",
+    { reason: because("no-space") },
   );
 }

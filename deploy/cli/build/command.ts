@@ -34,7 +34,10 @@ async function buildAndDeliver(context: Context, path: string, flags: BuildFlags
   const job = { ...jobOf(flags, context.env), context: path, tags };
   for (const file of [iidfile, metadataFile]) if (file !== "") clearResultFile(file);
 
-  const { imageId, exported, warnings } = await solve(context, job, { mode, output });
+  const send = (): ReturnType<typeof solve> => solve(context, job, { mode, output });
+  // Neither stdin nor an output that is partly written can be repeated.
+  const isRepeatable = isImage && path !== "-" && flags.file !== "-";
+  const { imageId, exported, warnings } = await (isRepeatable ? context.upload(send, { isForNode: true }) : send());
   const aside = { ...context, stdout: context.stderr };
   for (const tag of pushes ? tags : []) await pushImage(aside, tag, { quiet: mode === "quiet" });
   if (iidfile !== "") writeFileSync(iidfile, imageId);

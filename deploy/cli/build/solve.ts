@@ -51,6 +51,8 @@ export async function solve(
   void serveGrpc(session, handlers);
   const client = new GrpcClient(await builds.openControl());
   held.defer(() => client.close());
+  // A host that loses power closes no connection.
+  if (await context.isRemote()) client.keepAlive(context.clock);
   const options = { ...request.options, ...sources.options };
   return await follow(
     client,

@@ -77,6 +77,7 @@ function lazyClient(open: () => Promise<DaemonClient>): DaemonClient {
     dial: async () => (await open()).dial(),
     // A lab is used as root, which is never asked.
     confirmStacks: () => undefined,
+    upload: async (send, options) => (await open()).upload(send, options),
     isRemote: async () => (await open()).isRemote(),
     isLimitedUser: async () => (await open()).isLimitedUser(),
     daemonArguments: async () => (await open()).daemonArguments(),

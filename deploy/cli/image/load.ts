@@ -1,6 +1,6 @@
 // `tsswarm image load` and `import`: create images from archives.
 
-import { createReadStream } from "node:fs";
+import { type Stats, createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { basename } from "node:path";
 import type { Command } from "commander";
@@ -28,11 +28,12 @@ export function addLoad(command: Command, context: Context): void {
         throw invalid("requested load from stdin, but stdin is a terminal; specify a file with -i");
       }
       const local = await context.local();
-      const upload = await uploadOf(context, { file, header: { reference: "", changes: [], message: "" } });
-      const screen = new LayerScreen(context);
       const shown = context.stdout.isTTY === true && options.quiet !== true ? options.input : undefined;
-      const sent = shown === undefined ? upload : withUploadProgress(upload, { path: shown, screen });
-      await showProgress(screen, local.loadImage(sent, { signal }), options.quiet === true);
+      await sendArchive(context, { file, header: { reference: "", changes: [], message: "" } }, (upload) => {
+        const screen = new LayerScreen(context);
+        const sent = shown === undefined ? upload : withUploadProgress(upload, { path: shown, screen });
+        return showProgress(screen, local.loadImage(sent, { signal }), options.quiet === true);
+      });
     });
   addUnsupportedFlags(command, { "--platform <string>": ONE_PLATFORM });
 }
@@ -60,18 +61,22 @@ export function addImport(command: Command, context: Context): void {
         return;
       }
       const local = await context.local();
-      const upload = await uploadOf(context, { file: file === "-" ? undefined : file, header });
-      await showProgress(new LayerScreen(context), local.importImage(upload, { signal }), false);
+      await sendArchive(context, { file: file === "-" ? undefined : file, header }, (upload) =>
+        showProgress(new LayerScreen(context), local.importImage(upload, { signal }), false),
+      );
     });
 }
 
 /** Checks the file first, so that a problem with it is not reported as a daemon error. */
-async function uploadOf(
+async function sendArchive(
   context: Context,
   source: Parameters<typeof uploadParts>[1],
-): Promise<AsyncGenerator<ImageUpload>> {
-  if (source.file !== undefined) await mustBeFile(source.file);
-  return uploadParts(context, source);
+  send: (upload: AsyncIterable<ImageUpload>) => Promise<void>,
+): Promise<void> {
+  const once = (): Promise<void> => send(uploadParts(context, source));
+  // A pipe cannot be read again.
+  const isRepeatable = source.file !== undefined && (await statArchive(source.file)).isFile();
+  await (isRepeatable ? context.upload(once, { isForNode: true }) : once());
 }
 
 async function* uploadParts(
@@ -101,9 +106,11 @@ async function* withUploadProgress(
   }
 }
 
-async function mustBeFile(path: string): Promise<void> {
+async function statArchive(path: string): Promise<Stats> {
   try {
-    if ((await stat(path)).isDirectory()) throw invalid(`${path} is a directory; a tar archive is needed`);
+    const stats = await stat(path);
+    if (stats.isDirectory()) throw invalid(`${path} is a directory; a tar archive is needed`);
+    return stats;
   } catch (error) {
     if (error instanceof SwarmError) throw error;
     const isMissing = hasErrno(error, "ENOENT");

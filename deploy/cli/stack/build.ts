@@ -3,6 +3,7 @@
 import { defined } from "../../../proto/base/assert.ts";
 import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
+import { because } from "../../../proto/base/reason.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { type BuildJob, CACHE_NAMESPACE_ARG, PREVIEW } from "../../../proto/model/image/build-job.ts";
 import type { ServiceBuild } from "../../docker/compose/stack/builds.ts";
@@ -14,11 +15,26 @@ import { pushToNodes } from "../image/to-nodes.ts";
 import type { Pinned } from "../../client/operations/service/images.ts";
 import { postponeExpiry } from "../../client/operations/stack/expiry.ts";
 
+interface BuildOptions {
+  readonly stack: string;
+  readonly plan?: boolean;
+  readonly quiet?: boolean;
+}
+
 /** Returns the images by name. Services run exactly these images, even if a registry has others with the same names. */
-export async function buildImages(
+export function buildImages(
   context: Context,
   builds: readonly ServiceBuild[],
-  { stack, plan = false, quiet = false }: { readonly stack: string; readonly plan?: boolean; readonly quiet?: boolean },
+  options: BuildOptions,
+): Promise<ReadonlyMap<string, Pinned>> {
+  // An image may be based on an earlier one, so another manager starts with the first.
+  return context.upload(() => buildOnOneManager(context, builds, options));
+}
+
+async function buildOnOneManager(
+  context: Context,
+  builds: readonly ServiceBuild[],
+  { stack, plan = false, quiet = false }: BuildOptions,
 ): Promise<ReadonlyMap<string, Pinned>> {
   const { signal } = context;
   const built = new Map<string, Pinned>();
@@ -34,10 +50,12 @@ export async function buildImages(
     const { exported, imageId } = await solve(context, withOwnCacheMounts(job, stack), { mode, output }).catch(
       (error: unknown) => {
         signal.throwIfAborted();
+        // A step that runs out of space only exits with an error, so the disk is presumed to be the cause.
+        const reason = info.description?.diskNearlyFull === true ? because("no-space") : undefined;
         throw new SwarmError(
           "FailedPrecondition",
           `service ${service}: ${errorText(error)}\nThe stack was not changed.`,
-          { cause: error },
+          { cause: error, reason },
         );
       },
     );

@@ -66,10 +66,13 @@ export async function startUpgrade(
     );
   const packages: PackageImage[] = [];
   try {
-    for (const file of files) {
-      report(`Uploading ${file.path}`);
-      packages.push(await uploadPackage(client, file));
-    }
+    await client.upload(async () => {
+      packages.length = 0;
+      for (const file of files) {
+        report(`Uploading ${file.path}`);
+        packages.push(await uploadPackage(client, file));
+      }
+    });
     const { maintenance } = await control.startUpgrade({ ...base, packages, plan: false }, { signal });
     return maintenance ?? Maintenance.create();
   } catch (error) {

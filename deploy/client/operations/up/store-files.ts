@@ -11,6 +11,7 @@ import type { MountedImage } from "../../../../proto/gen/specs.ts";
 import { FILES_ENTRY, PLANNED_DIGEST } from "../../../../proto/model/image/project-files.ts";
 import { imageUpload } from "../../../../proto/rpc/image-upload.ts";
 import { type OnProgress, type OperationClient, reportLabeled } from "../../operation.ts";
+import { onManagerWithRoom } from "./other-manager.ts";
 import type { PackedFiles } from "./pack-files.ts";
 
 export interface StoreFilesRequest {
@@ -35,14 +36,19 @@ export async function storeFiles(
   onProgress: OnProgress<FilesStored>,
 ): Promise<{ readonly source: string; readonly image: MountedImage }> {
   const { current, path, plan = false, packed, stack } = request;
+  const send = async (via: OperationClient): Promise<string> => {
+    const digest = await upload(via, request);
+    if (await replicate(client, { stack, digest, dryRun: false })) return digest;
+    throw unavailable("the manager that received it has not reported it to the leader: try again");
+  };
   const store = async (): Promise<string> => {
     const isSame = current?.files?.content === packed.content;
     if (isSame && (await replicate(client, { stack, digest: current.digest, dryRun: true }))) return current.digest;
     reportLabeled(onProgress, warningsOf(request));
     if (plan) return PLANNED_DIGEST;
-    const digest = await upload(client, request);
-    if (!(await replicate(client, { stack, digest, dryRun: false })))
-      throw unavailable("the manager that received it has not reported it to the leader: try again");
+    const digest = await client
+      .upload(() => send(client))
+      .catch((error: unknown) => onManagerWithRoom(client, error, send));
     onProgress({ kind: "files-stored", path, bytes: packed.bytes });
     return digest;
   };

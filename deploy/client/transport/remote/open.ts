@@ -1,5 +1,5 @@
 // The transports for a context, a remote host or --node. A command stays with the daemon that it reached first, because
-// images, builds and containers belong to one node. Only calls to the cluster's API move on if that daemon is gone.
+// images, builds and containers belong to one node. Only uploads and calls to the cluster's API move on.
 
 import { abortable } from "../../../../proto/base/abort.ts";
 import { isSwarmError, unlessInvalid } from "../../../../proto/base/errors.ts";
@@ -14,6 +14,7 @@ import { HttpTransport } from "../http.ts";
 import { openHttpTransport } from "../open-http.ts";
 import type { Transports } from "../transports.ts";
 import { type Candidates, contextFor } from "./commands.ts";
+import { CurrentManager } from "./current-manager.ts";
 import { type Chosen, chooseEndpoint, isTemporary } from "./failover.ts";
 import { Link } from "./link.ts";
 import { SSH_CONNECT_MS } from "./ssh.ts";
@@ -44,8 +45,9 @@ export function openRemote(options: RemoteOptions): Transports | string {
   if (path !== undefined && target.node === undefined) return path;
   const context = contextFor(command, all, options);
   const upgradeMs = UPGRADE_MS + (context.endpoints.some((url) => url.startsWith("ssh:")) ? SSH_CONNECT_MS : 0);
-  let ready: Link | undefined;
-  const link = shared(async () => (ready = await openLink(context, options)));
+  const open = (endpoints: readonly string[]): Promise<Link> => openLink({ ...context, endpoints }, options);
+  const manager = new CurrentManager({ ...options, endpoints: context.endpoints, open });
+  const link = (): Promise<Link> => manager.link();
   const sessions = new WeakMap<Link, Connect>();
   const session = async (to: Link): ReturnType<Connect> => {
     const { reconnecting } = await import("./rpc.ts");
@@ -66,7 +68,7 @@ export function openRemote(options: RemoteOptions): Transports | string {
     });
   };
   return {
-    http: async () => new HttpTransport(ready ?? (await abortable(link(), signal)), signal),
+    http: async () => new HttpTransport(manager.ready ?? (await abortable(link(), signal)), signal),
     local: async () => {
       const { LocalService } = await import("../../../../proto/gen/local.ts");
       return (await import("./rpc.ts")).createRemoteClient(LocalService, async () => session(await link()));
@@ -76,6 +78,7 @@ export function openRemote(options: RemoteOptions): Transports | string {
       return (await import("./rpc.ts")).createRemoteClient(ControlService, controlSession);
     },
     mayBeUser: () => Promise.resolve(context.tls !== undefined && target.node === undefined),
+    ...(target.node === undefined && { upload: (send, how) => manager.upload(send, how) }),
     signal,
   };
 }

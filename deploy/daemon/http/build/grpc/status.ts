@@ -63,7 +63,9 @@ export function sourceLocationOf(source: SourceLocation | undefined): Pick<Verte
 }
 
 export function withExcerpt(error: unknown): unknown {
-  return error instanceof BuildError ? new GrpcError(STATUS.unknown, error.message, excerptOf(error.source)) : error;
+  return error instanceof BuildError
+    ? new GrpcError(STATUS.unknown, error.message, excerptOf(error.source), error.reason)
+    : error;
 }
 
 function excerptOf({ name, bytes, lines }: SourceLocation): Excerpt {
