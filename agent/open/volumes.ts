@@ -1,14 +1,18 @@
 // Creates this node's volumes, and the runner of the jobs that copy and back them up.
 
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Repositories } from "../../proto/model/volume/repository.ts";
 import type { EventBus } from "../engine/events.ts";
+import type { JobStore } from "../volume/jobs/assigned.ts";
 import { jobHandlers } from "../volume/jobs/handlers.ts";
 import { VolumeJobs } from "../volume/jobs/jobs.ts";
+import type { StoredJobsOptions } from "../volume/jobs/stored.ts";
 import { type LeasesOptions, VolumeLeases } from "../volume/lease/leases.ts";
 import { LocalVolumes } from "../volume/local.ts";
 import { VolumePlugins } from "../volume/plugins/plugins.ts";
+import { copyOf } from "../volume/record.ts";
 import { VolumeReporter } from "../volume/reporter.ts";
 import { lazyRestic } from "../volume/restic/lazy.ts";
 import type { DockerCopies } from "../volume/rsync/docker-copies.ts";
@@ -76,6 +80,16 @@ export function createVolumes(options: SubsystemOptions, events: EventBus, acces
   const volumeReporter = new VolumeReporter({ volumes, fetchSeed: access.fetchSeed, clock, logger });
   const flushReports = (until: AbortSignal): Promise<void> => volumeReporter.flush(until);
   const jobDeps = { ...access, flushReports, volumes, leases, restic, stateDir, runDir, clock, random, logger };
+  const store = lazyJobStore({
+    path: join(stateDir, "agent", "volume-jobs.json"),
+    copyNamed: (name) => {
+      const record = volumes.named().find((each) => each.name === name);
+      return record && copyOf(record);
+    },
+    holdsLease: (id) => leases.holds(id),
+    clock,
+    logger,
+  });
   return {
     repositories,
     volumes,
@@ -84,7 +98,18 @@ export function createVolumes(options: SubsystemOptions, events: EventBus, acces
     openDockerCopies: async () => new (await import("../volume/rsync/docker-copies.ts")).DockerCopies(volumes, clock),
     volumeReporter,
     hostPathReporter: new HostPathReporter({ clock, logger }),
-    volumeJobs: new VolumeJobs({ ...jobDeps, handlerOf: jobHandlers(jobDeps), staging: volumes.staging }),
+    volumeJobs: new VolumeJobs({ ...jobDeps, handlerOf: jobHandlers(jobDeps), staging: volumes.staging, store }),
+  };
+}
+
+/** Most nodes never get a volume job, so they do not load this code. */
+function lazyJobStore(options: StoredJobsOptions): JobStore {
+  let store: Promise<JobStore> | undefined;
+  const open = (isNeeded: boolean): Promise<JobStore> | undefined =>
+    isNeeded ? (store ??= import("../volume/jobs/stored.ts").then(({ StoredJobs }) => new StoredJobs(options))) : store;
+  return {
+    load: async (owner) => (await open(existsSync(options.path)))?.load(owner) ?? [],
+    save: async (jobs, owner) => (await open(jobs.length > 0))?.save(jobs, owner),
   };
 }
 

@@ -25,6 +25,20 @@ export interface AssignedJob {
   served?: ChildAbort;
 }
 
+export interface JobOwner {
+  readonly nodeId: string;
+  /** Aborts when the node stops or leaves its cluster. */
+  readonly signal: AbortSignal;
+}
+
+/** Keeps the jobs that must outlast the daemon. Failures are only logged. */
+export interface JobStore {
+  /** Returns the stored jobs that may run again. */
+  load(owner: JobOwner): Promise<readonly VolumeJobAssignment[]>;
+  /** Takes all of the node's jobs. Resolves once no other job can be loaded. */
+  save(assignments: readonly VolumeJobAssignment[], owner: JobOwner): Promise<unknown>;
+}
+
 export class AssignedJobs {
   readonly #clock: Clock;
   readonly #jobs = new Map<string, AssignedJob>();
@@ -37,6 +51,18 @@ export class AssignedJobs {
 
   get(id: string): AssignedJob | undefined {
     return this.#jobs.get(id);
+  }
+
+  all(): readonly VolumeJobAssignment[] {
+    return [...this.#jobs.values()].map(({ latest }) => latest);
+  }
+
+  /** Adds jobs from before a restart, which the first complete assignment replaces. */
+  restore(stored: readonly VolumeJobAssignment[]): readonly AssignedJob[] {
+    const changes = stored.map(
+      (value) => ({ action: AssignmentChange_Action.UPDATE, item: { $case: "volumeJob", value } }) as const,
+    );
+    return this.take({ changes, type: AssignmentsMessage_Type.INCREMENTAL }) ?? [];
   }
 
   stagedIds(): readonly string[] {

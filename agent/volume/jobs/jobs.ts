@@ -1,5 +1,5 @@
 // Runs the volume jobs that the leader assigns to this node, and serves those for which it is the peer. Jobs continue
-// without a session. They are not stored: after a restart, the leader sends the unfinished ones again.
+// without a session. After a restart, the leader sends the unfinished ones again, and the stored ones run meanwhile.
 
 import type { Duplex } from "node:stream";
 import { abortable, childSignal, withDeadline } from "../../../proto/base/abort.ts";
@@ -27,7 +27,7 @@ import type { PipeFrame, VolumePipeService } from "../../../proto/rpc/volume-pip
 import type { JobHandler, JobRun, VolumeStaging } from "../types.ts";
 import { repositoryTroubleOf } from "../../../proto/model/volume/repository.ts";
 import { Activities } from "./activities.ts";
-import { type AssignedJob, AssignedJobs } from "./assigned.ts";
+import { type AssignedJob, AssignedJobs, type JobOwner, type JobStore } from "./assigned.ts";
 import { type PeerLink, openPipe, servePipe } from "./pipe.ts";
 import { type JobLeader, JobReports } from "./reports.ts";
 import { StagedSweeper } from "./staged-sweeper.ts";
@@ -42,14 +42,16 @@ export type DialPeer = (peer: { readonly addr: string; readonly nodeId: string }
 export interface VolumeJobsOptions {
   readonly handlerOf: (job: VolumeJob) => Promise<JobHandler>;
   readonly staging: Pick<VolumeStaging, "keepOnly">;
+  /** If absent, no job runs until a leader has sent it. */
+  readonly store?: JobStore | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-interface Member {
-  readonly nodeId: string;
+interface Member extends JobOwner {
   readonly dial: DialPeer;
-  readonly signal: AbortSignal;
+  /** Whether a leader has sent all of the node's jobs. */
+  isAssigned: boolean;
 }
 
 export class VolumeJobs {
@@ -61,6 +63,8 @@ export class VolumeJobs {
   readonly #sweeper: StagedSweeper;
   /** Set while the node is in a cluster. */
   #member: Member | undefined;
+  /** Settles when the store has the latest assignments. */
+  #saved: Promise<unknown> | undefined;
 
   constructor(options: VolumeJobsOptions) {
     this.#options = options;
@@ -73,14 +77,15 @@ export class VolumeJobs {
   join(nodeId: string, dial: DialPeer): () => Promise<void> {
     const { clock, logger } = this.#options;
     const left = new AbortController();
-    this.#member = { nodeId, dial, signal: left.signal };
+    this.#member = { nodeId, dial, signal: left.signal, isAssigned: false };
+    void this.#resume(this.#member);
     return async () => {
       const stopping = unavailable("the daemon is stopping");
       left.abort(stopping);
       this.#member = undefined;
       this.#assigned.clear(stopping);
       await withDeadline({ clock, ms: STOP_MS_MAX, what: "stopping volume jobs" }, (signal) =>
-        abortable(this.#activities.ended(), signal),
+        abortable(Promise.all([this.#activities.ended(), this.#saved]), signal),
       ).catch((error: unknown) => logger.warn(errorText(error)));
     };
   }
@@ -90,8 +95,10 @@ export class VolumeJobs {
     const member = this.#member;
     const added = member && this.#assigned.take(message);
     if (member === undefined || added === undefined) return;
+    member.isAssigned = true;
+    this.#saved = this.#options.store?.save(this.#assigned.all(), member);
     this.#sweep(member);
-    for (const assigned of added) if (assigned.job.nodeId === member.nodeId) void this.#run(assigned, member);
+    this.#start(added, member);
   }
 
   /** Reports for one session, until the signal aborts. A failed report does not end the session. */
@@ -99,8 +106,18 @@ export class VolumeJobs {
     return this.#reports.run(leader, sessionId, signal);
   }
 
-  #sweep({ signal }: Member): void {
-    if (signal.aborted) return;
+  async #resume(member: Member): Promise<void> {
+    const stored = (await this.#options.store?.load(member)) ?? [];
+    if (!member.isAssigned && !member.signal.aborted) this.#start(this.#assigned.restore(stored), member);
+  }
+
+  #start(added: readonly AssignedJob[], member: Member): void {
+    for (const assigned of added) if (assigned.job.nodeId === member.nodeId) void this.#run(assigned, member);
+  }
+
+  #sweep({ isAssigned, signal }: Member): void {
+    // Only the leader knows which staged copies are still needed.
+    if (signal.aborted || !isAssigned) return;
     const ids = [...this.#assigned.stagedIds(), ...this.#activities.jobs().map(stagedIdOf)];
     this.#sweeper.keepOnly(new Set(ids.filter((id) => id !== "")), signal);
   }
@@ -119,6 +136,7 @@ export class VolumeJobs {
     };
     abort.signal.addEventListener("abort", () => this.#reports.forget(job.id), { once: true });
     const start = async (): ReturnType<JobHandler["run"]> => {
+      if (this.#saved !== undefined) await abortable(this.#saved, signal);
       const handler = await this.#options.handlerOf(job);
       signal.throwIfAborted();
       update({});

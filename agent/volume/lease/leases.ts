@@ -63,6 +63,11 @@ export class VolumeLeases {
     for (const lease of await readLeases(this.#dir)) this.#add(lease.volume, lease);
   }
 
+  /** Whether this node is the home under this lease, which the leader may have as armed. */
+  holds(leaseId: string): boolean {
+    return this.#homes.values().some(({ holder }) => holder.lease?.id === leaseId);
+  }
+
   holderOf(volume: string): LeaseHolder {
     return (this.#homes.get(volume) ?? this.#add(volume)).holder;
   }

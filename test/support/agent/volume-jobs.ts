@@ -1,5 +1,6 @@
 // A node's volume job runner with handlers, staging and a leader that the test controls.
 
+import type { JobStore } from "../../../agent/volume/jobs/assigned.ts";
 import { type DialPeer, VolumeJobs } from "../../../agent/volume/jobs/jobs.ts";
 import type { JobHandler } from "../../../agent/volume/types.ts";
 import { type Clock, systemClock } from "../../../proto/base/clock.ts";
@@ -15,10 +16,20 @@ export interface JobNode {
   readonly assign: (jobs: readonly VolumeJob[], extra?: Partial<VolumeJobAssignment>) => void;
 }
 
-export function jobNode(handler: JobHandler = { run: () => Promise.resolve({}) }, clock: Clock = systemClock): JobNode {
+export function jobNode(
+  handler: JobHandler = { run: () => Promise.resolve({}) },
+  clock: Clock = systemClock,
+  store?: JobStore,
+): JobNode {
   const sweeps: JobNode["sweeps"] = [];
   const staging = { keepOnly: (ids: ReadonlySet<string>) => Promise.try(() => void sweeps.push([...ids].sort())) };
-  const jobs = new VolumeJobs({ handlerOf: () => Promise.resolve(handler), staging, clock, logger: silentLogger });
+  const jobs = new VolumeJobs({
+    handlerOf: () => Promise.resolve(handler),
+    staging,
+    store,
+    clock,
+    logger: silentLogger,
+  });
   const assign: JobNode["assign"] = (all, extra) =>
     jobs.take({
       type: AssignmentsMessage_Type.COMPLETE,
