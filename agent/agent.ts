@@ -275,6 +275,11 @@ export class Agent {
     return this.#worker.stopAll(signal);
   }
 
+  /** After the tasks have stopped: waits at most `ms` until other nodes have or can take over the protected volumes. */
+  untilHandedOver(ms: number, signal: AbortSignal): Promise<void> {
+    return this.#shutdown.untilHandedOver(ms, signal);
+  }
+
   /** Waits briefly for the leader to store all statuses. The rest are reported from the journal at the next start. */
   async untilReported(parent: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;

@@ -120,7 +120,8 @@ async function serve(options: DaemonOptions, settings: object): Promise<void> {
   metrics?.ready({ components, node });
   if (api === undefined) await node.shutDown().finally(stop);
   else await serveApis({ ...context, api, components, node, supervisor }, stopping.signal);
-  await components.volumeLeases.disarmAll("the home's daemon is stopping");
+  // After a shutdown, an armed lease lets the standby take over.
+  if (!node.isShuttingDown) await components.volumeLeases.disarmAll("the home's daemon is stopping");
   await node.close();
   await components.clusterNetworks.save();
   await components.router

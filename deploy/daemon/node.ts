@@ -176,6 +176,10 @@ export class SwarmNode {
     if (this.#startError !== "") throw preconditionError(`this node's tasks were not stopped: ${this.#startError}`);
   }
 
+  get isShuttingDown(): boolean {
+    return this.#shutdown !== undefined;
+  }
+
   /** Throws FailedPrecondition on a node that is not a manager. */
   control(): ClusterControl {
     return this.manager().control;

@@ -78,6 +78,8 @@ interface StatusReasons {
   /** A user ended a move, a volume job or a deployment. */
   cancelled: never;
   "stack-removed": never;
+  /** A move failed while its source or target was down or shutting down. */
+  "node-down": never;
   /** The rollback of a step has waited long for a task that may be migrating its data. */
   "rollback-held": never;
   /** The object of a deployment's step was removed meanwhile. */

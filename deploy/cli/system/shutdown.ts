@@ -8,7 +8,7 @@ import { type Context, inform, print } from "../context.ts";
 import { runDaemon } from "./run-daemon.ts";
 
 /** Longer than the daemon's own limits. */
-const TIMEOUT_MS = 24 * 60_000;
+const TIMEOUT_MS = 27.5 * 60_000;
 /** How long a daemon that is starting or stopping is awaited. It holds the state directory, so no other can run. */
 const STARTUP_MS_MAX = 120_000;
 const RETRY_MS = 250;

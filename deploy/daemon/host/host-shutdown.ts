@@ -1,5 +1,5 @@
-// Prepares the node for the shutdown of its host: withdraws traffic, stops all containers and transfers leadership.
-// Afterwards the daemon starts no container until it is restarted.
+// Prepares the node for the shutdown of its host: withdraws traffic, stops all containers, hands over protected volumes
+// and transfers leadership. Leases stay armed. Afterwards the daemon starts no container until it is restarted.
 
 import type { AgentComponents, ContainerView } from "../../../agent/index.ts";
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
@@ -11,8 +11,11 @@ import type { Membership } from "../membership/membership.ts";
 
 /** Added to the longest grace period, for withdrawing a task, killing it and unmounting its volumes. */
 const STOP_MARGIN_MS = 60_000;
-/** With the waits for the managers, this stays below TimeoutStopSec in tsswarm-shutdown.service. */
 const STOP_MS_MAX = 20 * 60_000;
+/** For a volume's final copy and its activation on the target, once the containers have stopped. */
+const HANDOVER_MS_MAX = 5 * 60_000;
+/** The handover ends this long after the start at the latest, which is within tsswarm-shutdown.service's timeout. */
+const SHUTDOWN_MS_MAX = 26 * 60_000;
 const LEADERSHIP_TRANSFER_MS = 5_000;
 const NAMES_MAX = 5;
 
@@ -22,21 +25,20 @@ type Member = Pick<Membership, "agent"> & Partial<Pick<Membership, "manager">>;
 
 /** Throws DeadlineExceeded, naming the containers that did not stop. */
 export async function shutDownNode(context: ShutdownContext, membership: Member | undefined): Promise<void> {
-  const { components, logger } = context;
+  const { clock, components, logger } = context;
+  const endMs = clock.monotonicMs() + SHUTDOWN_MS_MAX;
   // Not tied to the caller: once traffic is withdrawn, the stop must finish even if the client disconnects.
   const { signal } = new AbortController();
   logger.info("the host is shutting down; stopping all containers");
-  await Promise.all([
-    components.volumeLeases.disarmAll("the home is shutting down"),
-    membership?.agent.prepareShutdown(signal),
-  ]);
+  await membership?.agent.prepareShutdown(signal);
   try {
     // A build step that exits with 0 on its stop signal must not be cached as a success.
     await components.endBuilds();
     await stopContainers(context, membership);
   } finally {
-    await components.volumeLeases.flush();
     await membership?.agent.untilReported(signal);
+    await membership?.agent.untilHandedOver(Math.min(HANDOVER_MS_MAX, endMs - clock.monotonicMs()), signal);
+    await components.volumeLeases.flush();
     // Last, because a new leader cannot withdraw tasks from nodes that have not reconnected yet.
     await membership?.manager?.handOver(AbortSignal.timeout(LEADERSHIP_TRANSFER_MS));
   }

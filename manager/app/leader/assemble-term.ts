@@ -9,6 +9,7 @@ import { TermState } from "../../mechanisms/registration/term-state.ts";
 import { StreamBroker } from "../../mechanisms/dispatcher/stream-broker.ts";
 import { ImageSources } from "../../mechanisms/dispatcher/images/sources.ts";
 import { hasMovingTasks } from "../../mechanisms/orchestrator/host-shutdown.ts";
+import { awaitsHandover } from "../../mechanisms/volumes/failover/shutdown.ts";
 import type { ServiceImage } from "../../../proto/model/image/mounted-images.ts";
 import type { NodeReports } from "../../lifecycle/stacks/unreachable.ts";
 import { managerMembers } from "../../persistence/replication/member-info.ts";
@@ -38,6 +39,7 @@ export function assembleTerm(options: LeaderServicesOptions): Term {
     streams,
     ownAddr: options.advertiseAddr ?? log.self.addr,
     hasMovingTasks,
+    awaitsHandover,
     logger: logger.child("dispatcher"),
     ...(probeHost === undefined
       ? {}

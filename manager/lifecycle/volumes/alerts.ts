@@ -18,6 +18,7 @@ import { liveServiceNamed } from "../../persistence/store/lookups.ts";
 import type { Finding } from "../../../proto/model/monitoring/conditions.ts";
 import { isHome } from "../../mechanisms/volumes/copies.ts";
 import { conflictText, conflictsOf } from "../../mechanisms/volumes/epochs/conflicts.ts";
+import { isFailureOver } from "../../mechanisms/volumes/moves/holds.ts";
 import { adviceText } from "../../mechanisms/volumes/remedies/remedies.ts";
 import { choices } from "../../mechanisms/volumes/remedies/options.ts";
 
@@ -41,7 +42,8 @@ export const alerts: readonly AlertCheck[] = [
   {
     event: "move-failed",
     objectType: "volume",
-    find: (view, name) => moveFailed(name, view.volumes.byName(name).length === 0 ? [] : view.volumeMoves.all()),
+    find: (view, name) => moveFailed(name, view.volumeMoves.all(), (move) => isFailureOver(view, move, name)),
+    everyMs: 30_000,
   },
 ];
 

@@ -71,6 +71,8 @@ export interface DispatcherOptions extends SessionRegistryOptions {
   readonly hosts?: HostsOptions;
   /** Whether a node that is shutting down should wait before it stops its tasks. If unset, it never waits. */
   readonly hasMovingTasks?: (view: ReadTx, node: NormalizedNode) => boolean;
+  /** The same, for the time after they have stopped. */
+  readonly awaitsHandover?: (view: ReadTx, node: NormalizedNode) => boolean;
   /** If unset, volume jobs are sent without their peer's address. */
   readonly peers?: PeerEndpoints;
 }
@@ -245,7 +247,9 @@ export class Dispatcher {
       if (store.view().nodes.get(nodeId)?.mayRejoin === true && request.encryption !== undefined)
         await keepEncryption({ view: () => store.view(), write: (all) => this.#writer.write(all) }, request.encryption);
       await this.#writer.write(wantsTasks ? [noteEndOfWait, ready] : [ready]);
-      let reported: Pick<SessionMessage, "node" | "managers" | "hasMovingTasks" | "trust"> | undefined;
+      let reported:
+        | Pick<SessionMessage, "node" | "managers" | "hasMovingTasks" | "awaitsHandover" | "trust">
+        | undefined;
       let announced = new Set<string>();
       for (;;) {
         stream.signal.throwIfAborted();
@@ -259,15 +263,17 @@ export class Dispatcher {
         const fresh = open.filter((each) => !announced.has(each.streamId));
         announced = new Set(open.map((each) => each.streamId));
         const isMoving = this.#options.hasMovingTasks?.(store.view(), node) === true ? true : undefined;
+        const awaitsHandover = this.#options.awaitsHandover?.(store.view(), node) === true ? true : undefined;
         const [cluster] = store.view().clusters.all();
         const trust = cluster && nodeTrust(cluster.rootCa);
         const isReported =
           reported?.node === node &&
           reported.managers === this.#managers &&
           reported.hasMovingTasks === isMoving &&
+          reported.awaitsHandover === awaitsHandover &&
           equalValues(reported.trust, trust);
         if (fresh.length > 0 || !isReported) {
-          reported = { node, managers: this.#managers, hasMovingTasks: isMoving, trust };
+          reported = { node, managers: this.#managers, hasMovingTasks: isMoving, awaitsHandover, trust };
           yield {
             ...reported,
             // The host report is left out. The message is then small enough for `network doctor` to reach a node whose

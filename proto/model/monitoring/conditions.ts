@@ -10,6 +10,7 @@ import { DeploymentState } from "../service/stack.ts";
 import { isPaused, isUpdateInProgress, stoppedByFailures } from "../service/update-plan.ts";
 import { exitedEarly } from "../task/early-exit.ts";
 import { TaskState, isFailed, wantsToRun } from "../task/state.ts";
+import { isContainerLost } from "../task/status.ts";
 import { isOneOff } from "../service/one-off.ts";
 
 /** "undecided" neither raises nor resolves an alert. */
@@ -77,7 +78,10 @@ export function crashLoop(
     )
       continue;
     const failed = slot.filter((task) => hasCrashed(task) && task.specVersion === newest.specVersion);
-    const recent = failed.filter((task) => task.endedAtMs > newest.meta.createdAtMs - WINDOW_MS);
+    // A container that was lost with its host says nothing about the service, unless that happens at each start.
+    const recent = failed.filter(
+      (task) => !isContainerLost(task.status) && task.endedAtMs > newest.meta.createdAtMs - WINDOW_MS,
+    );
     if (Math.max(newest.quickFailures, recent.length) >= FAILURES)
       return { objectName: service.spec.name, reason: exitReason(failed[0]), taskId: failed[0]?.id };
   }

@@ -103,13 +103,17 @@ function troubleAtMs({ jobs, services }: NamedVolume, health: ReplicaHealth<Volu
 }
 
 /** Looks only at the volume's latest move. */
-export function moveFailed(name: string, moves: readonly NormalizedVolumeMove[]): Finding {
+export function moveFailed(
+  name: string,
+  moves: readonly NormalizedVolumeMove[],
+  isOver: (failed: NormalizedVolumeMove) => boolean = () => false,
+): Finding {
   const [move] = moves
     .filter(({ volumes }) => volumes.includes(name))
     .sort((a, b) => b.meta.createdAtMs - a.meta.createdAtMs);
   if (move === undefined) return "well";
   if (!hasMoveFailed(move)) return isMoveActive(move) ? "undecided" : "well";
-  if (isReason(move.why, "cancelled")) return "well";
+  if (isReason(move.why, "cancelled") || isOver(move)) return "well";
   return { objectName: name, occurrence: move.id, reason: move.error };
 }
 

@@ -34,8 +34,10 @@ export class Session {
     return {
       describe: () => ({ shuttingDown: host.daemon?.stopping === "host" }),
       isBusy: () => host.hasWriter && this.#world.scheduler.nowMs < this.#awayMs + STOP_GRACE_MS,
-      session: ({ hasMovingTasks, node }) => {
-        if (host.daemon) host.daemon.mayShutDown = node?.description?.shuttingDown === true && hasMovingTasks !== true;
+      session: ({ awaitsHandover, hasMovingTasks, node }) => {
+        if (host.daemon)
+          host.daemon.mayShutDown =
+            node?.description?.shuttingDown === true && hasMovingTasks !== true && awaitsHandover !== true;
       },
       follow: (connection) => {
         if (host.daemon) host.daemon.connection = connection;

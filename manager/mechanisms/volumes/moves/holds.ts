@@ -1,11 +1,14 @@
 // What moves mean for the rules of other passes.
 
+import { isReason } from "../../../../proto/base/reason.ts";
 import { isDown } from "../../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedService } from "../../../../proto/model/objects.ts";
 import { drainMovesVolumes, hasMoveFailed, isMoveActive } from "../../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../../proto/model/volume/objects.ts";
 import { dataSourceOf } from "../../../../proto/model/volume/storage.ts";
+import { liveServiceNamed } from "../../../persistence/store/lookups.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
+import { copyId } from "../copies.ts";
 
 /** Whether the service's data is moving or about to, so that no task may start without it, whatever the policy. */
 export function followsMove(tx: ReadTx, service: NormalizedService): boolean {
@@ -38,6 +41,20 @@ export function drainFailureOf(tx: ReadTx, node: NormalizedNode, name: string): 
 export function blocksDrain(tx: ReadTx, move: NormalizedVolumeMove): boolean {
   const source = tx.nodes.get(move.sourceNodeId);
   return move.drain && hasMoveFailed(move) && source !== undefined && drainMovesVolumes(source);
+}
+
+/**
+ * Whether a failed move needs no more attention: the volume has left the node where the move ended, its services were
+ * removed, or the nodes that were away are back and no drain is blocked.
+ */
+export function isFailureOver(tx: ReadTx, move: NormalizedVolumeMove, name: string): boolean {
+  const { committed, services, sourceNodeId, targetNodeId, why } = move;
+  const copy = tx.volumes.get(copyId({ name, nodeId: committed ? targetNodeId : sourceNodeId }));
+  if (copy === undefined || copy.stale) return true;
+  if (services.length > 0 && services.every((each) => liveServiceNamed(tx, each) === undefined)) return true;
+  const nodes = [sourceNodeId, targetNodeId].flatMap((id) => tx.nodes.get(id) ?? []);
+  const areBack = nodes.every((node) => !isDown(node) && !node.description.shuttingDown);
+  return isReason(why, "node-down") && areBack && !blocksDrain(tx, move);
 }
 
 function movesOf(tx: ReadTx, { spec }: NormalizedService): NormalizedVolumeMove[] {

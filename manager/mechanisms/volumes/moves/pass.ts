@@ -3,13 +3,16 @@
 // all.
 
 import type { UnixMs } from "../../../../proto/base/clock.ts";
+import { because } from "../../../../proto/base/reason.ts";
 import { VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
+import { isDown } from "../../../../proto/model/node.ts";
 import { drainMovesVolumes, hasMoveFailed, isMoveActive } from "../../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../../proto/model/volume/objects.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
 import { type NewId, type Pass, earlier } from "../../passes/pass.ts";
 import type { StoreEvent } from "../../../persistence/store/events.ts";
 import type { WriteTx } from "../../../persistence/store/tx.ts";
+import { nextShutdownMove } from "../failover/shutdown.ts";
 import { spentJobsOf } from "./copy-jobs.ts";
 import { blocksDrain } from "./holds.ts";
 import { failMove, inPhase } from "./outcome.ts";
@@ -17,7 +20,7 @@ import { stepOf } from "./phases.ts";
 import { startDrainMoves } from "./start.ts";
 import type { MoveRun } from "./step.ts";
 
-/** Targets that a drain tries for one move. */
+/** Targets that a drain or a shutdown tries for one move. */
 const TARGETS_MAX = 3;
 const FINISHED_MAX = 50;
 const FINISHED_AGE_MAX_MS = 7 * 86_400_000;
@@ -83,16 +86,23 @@ function advance(tx: WriteTx, move: NormalizedVolumeMove, run: MoveRun & { reado
     if (step.move !== move) tx.volumeMoves.update(step.move);
     return step.wakeAt ?? null;
   }
-  const { blamesTarget, error, why } = step;
+  const { blamesTarget, error } = step;
+  const nodes = [move.sourceNodeId, move.targetNodeId].flatMap((id) => tx.nodes.get(id) ?? []);
+  const hasLostNode = nodes.some((node) => isDown(node) || node.description.shuttingDown);
+  const why = step.why ?? (hasLostNode ? because("node-down") : undefined);
   // Once tasks were stopped, another attempt would stop them again.
   const mayRetry = move.drain && blamesTarget === true && move.stoppedAtMs === 0;
   const triedNodeIds = [...move.triedNodeIds, move.targetNodeId];
   const fresh = { targetNodeId: "", targetHostname: "", startedAtMs: 0, rounds: 0, jobIds: [], triedNodeIds, error };
-  tx.volumeMoves.update(
-    mayRetry && triedNodeIds.length < TARGETS_MAX
-      ? { ...inPhase(move, VolumeMove_Phase.PREPARING, now), ...fresh }
-      : failMove(tx, move, { error, why, now }),
-  );
+  const hasTries = triedNodeIds.length < TARGETS_MAX;
+  if (mayRetry && hasTries) {
+    tx.volumeMoves.update({ ...inPhase(move, VolumeMove_Phase.PREPARING, now), ...fresh });
+    return null;
+  }
+  const ended = failMove(tx, move, { error, why, now });
+  tx.volumeMoves.update(ended);
+  const next = hasTries && (blamesTarget === true || move.committed) ? nextShutdownMove(tx, ended, run) : undefined;
+  if (next !== undefined) tx.volumeMoves.create(next);
   return null;
 }
 

@@ -17,15 +17,22 @@ export interface Switch {
 /** The target has a complete replica of every volume in the group, and can run its tasks. */
 export function switchesOn(tx: ReadTx, node: NormalizedNode): readonly Switch[] {
   return homeGroupsOn(tx, node).flatMap((group) => {
-    const isUsed = group.members.some((member) => desiredTasksOf(tx, member).length > 0);
-    if (!isUsed || whyStuck(tx, group) !== undefined) return [];
+    if (!canLeave(tx, group)) return [];
     const [first = [], ...others] = group.volumes.map((name) => replicaNodeIds(tx, copyOn(tx, node, name)));
+    // Only the standby is known to have room beside the node's other volumes.
+    const standbyId = copyOn(tx, node, group.volumes[0] ?? "").protection?.standbyNodeId;
     const target = first
+      .toSorted((a, b) => Number(b === standbyId) - Number(a === standbyId))
       .filter((id) => others.every((ids) => ids.includes(id)))
       .flatMap((id) => tx.nodes.get(id) ?? [])
       .find((each) => whyUnfit(tx, group, each) === undefined);
     return target === undefined ? [] : [{ group, target }];
   });
+}
+
+/** Whether the group has tasks that would be down with its node, and can move. */
+export function canLeave(tx: ReadTx, group: MoveGroup): boolean {
+  return group.members.some((member) => desiredTasksOf(tx, member).length > 0) && whyStuck(tx, group) === undefined;
 }
 
 /** The nodes whose replica is complete and follows this home, the freshest first. */

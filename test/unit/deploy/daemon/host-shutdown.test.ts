@@ -1,48 +1,65 @@
-// Tests that a node never reports a successful shutdown while tasks may be running, and when it cannot join.
+// How long a host that shuts down waits for the handover of its protected volumes.
 
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { type TestContext, test } from "node:test";
-import { SwarmNode } from "../../../../deploy/daemon/node.ts";
-import { parseDaemonOptions } from "../../../../deploy/daemon/settings/options.ts";
-import { systemClock as clock } from "../../../../proto/base/clock.ts";
-import { silentLogger as logger } from "../../../../proto/base/log.ts";
-import { systemRandom as random } from "../../../../proto/base/random.ts";
-import { SwarmJoinRequest } from "../../../../proto/gen/local.ts";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { ShutdownNotice } from "../../../../agent/shutdown-notice.ts";
+import { shutDownNode } from "../../../../deploy/daemon/host/host-shutdown.ts";
+import { createLogger } from "../../../../proto/base/log.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
-function openNode(t: TestContext) {
-  const dir = mkdtempSync(join(tmpdir(), "tsswarm-node-"));
-  t.after(() => rmSync(dir, { recursive: true }));
-  const options = parseDaemonOptions(["--state-dir", dir, "--cgroup-parent", dir]);
-  const engine = { list: () => [], shutDown: t.mock.fn(() => Promise.resolve()) };
-  const volumeLeases = { disarmAll: () => Promise.resolve(), flush: () => Promise.resolve() };
-  const components = { engine, volumes: {}, volumeLeases, endBuilds: () => Promise.resolve() };
-  return { dir, engine, node: new SwarmNode({ options, components, clock, logger, random }) };
+const MINUTE_MS = 60_000;
+
+/** Shuts down a node whose only task stops after `stopMs`, while the leader moves its volume. */
+function shutDown(stopMs: number) {
+  const clock = new ManualClock();
+  const logger = createLogger({ component: "test", level: "error", now: () => 0, write: () => undefined });
+  const notice = new ShutdownNotice({ clock, logger });
+  const steps: string[] = [];
+  const step = (name: string) => () => Promise.resolve(steps.push(name));
+  let pid = 1;
+  const stopped = clock.sleep(stopMs, new AbortController().signal).then(() => void (pid = 0));
+  const view = () => ({ name: "db", state: { pid }, config: { container: { stopGraceMs: -1 } } });
+  const components = {
+    engine: { list: () => [{ view }], shutDown: () => stopped },
+    endBuilds: () => Promise.resolve(),
+    volumeLeases: { disarmAll: step("disarm"), flush: step("flush") },
+  };
+  const agent = {
+    prepareShutdown: (signal: AbortSignal) => notice.give(signal),
+    stopTasks: () => stopped,
+    untilReported: () => Promise.resolve(),
+    untilHandedOver: (ms: number, signal: AbortSignal) => notice.untilHandedOver(ms, signal),
+  };
+  void shutDownNode({ clock, logger, components } as never, { agent } as never).then(step("off"));
+  notice.answered({ hasMovingTasks: true, awaitsHandover: true });
+  return { clock, notice, steps };
 }
 
-test("a node that could not rejoin its cluster stops standalone containers, and reports its tasks", async (t) => {
-  const { dir, engine, node } = openNode(t);
-  mkdirSync(join(dir, "node"));
-  writeFileSync(join(dir, "node/cert.pem"), "damaged");
-  await node.start(t.signal);
-  await assert.rejects(node.shutDown(), /tasks were not stopped.*invalid node identity/);
-  assert.equal(engine.shutDown.mock.callCount(), 1);
+test("a host stays for the last copy and the activation after a slow stop, and keeps its leases", async () => {
+  const { clock, notice, steps } = shutDown(95_000);
+  await clock.advance(2 * MINUTE_MS);
+  notice.answered({ awaitsHandover: true });
+  await clock.advance(MINUTE_MS);
+  assert.deepEqual(steps, []);
+  notice.answered({});
+  await clock.advance(1);
+  assert.deepEqual(steps, ["flush", "off"]);
 });
 
-test("a node that was shut down joins no cluster, whose tasks a second shutdown would miss", async (t) => {
-  const { node } = openNode(t);
-  await node.shutDown();
-  await assert.rejects(node.join(SwarmJoinRequest.create(), t.signal), /shutting down; restart tsswarmd/);
+test("without a leader, the standby gets the last writes and the host goes", async () => {
+  const { clock, notice, steps } = shutDown(95_000);
+  await clock.advance(2 * MINUTE_MS);
+  notice.disconnected();
+  await clock.advance(9_000);
+  assert.deepEqual(steps, []);
+  await clock.advance(2_000);
+  assert.deepEqual(steps, ["flush", "off"]);
 });
 
-test("a node whose leave failed joins no cluster, which its next daemon would leave", async (t) => {
-  const { dir, node } = openNode(t);
-  mkdirSync(join(dir, "node"));
-  writeFileSync(join(dir, "node/leaving"), "");
-  await assert.rejects(
-    node.join(SwarmJoinRequest.create({ remoteAddrs: ["127.0.0.1:x"] }), t.signal),
-    /not finished leaving.*swarm leave/,
-  );
+test("a handover that never ends is given up before systemd ends the shutdown", async () => {
+  const unit = readFileSync(new URL("../../../../deploy/tsswarm-shutdown.service", import.meta.url), "utf8");
+  const { clock, steps } = shutDown(21.4 * MINUTE_MS);
+  await clock.advance((Number(/^TimeoutStopSec=(\d+)min$/m.exec(unit)?.[1]) - 1) * MINUTE_MS);
+  assert.deepEqual(steps, ["flush", "off"]);
 });

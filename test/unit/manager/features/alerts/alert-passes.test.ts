@@ -120,6 +120,20 @@ test("three failures in ten minutes are a crash loop until tasks stay up, and ra
   assert.deepEqual(told(cluster, 120), ["crash-loop resolved 1"]);
 });
 
+test("containers that are lost with their hosts are no crash loop", async () => {
+  const cluster = await hooked();
+  const { fake } = cluster;
+  fake.createService("s", webSpec());
+  for (let outage = 0; outage < 4; outage += 1) {
+    assert.deepEqual(told(cluster, 120), []);
+    for (const task of fake.running("s")) {
+      const status = { ...task.status, state: TaskState.FAILED, why: because("container-lost") };
+      fake.commit((tx) => tx.tasks.update({ ...task, status, endedAtMs: fake.nowMs }));
+    }
+  }
+  assert.deepEqual(told(cluster, 120), []);
+});
+
 for (const [delayMs, wanted] of [
   [5_000, ["[FIRING] service `web` is in a crash loop: `it exits with code 0 right after starting`"]],
   [60_000, []],

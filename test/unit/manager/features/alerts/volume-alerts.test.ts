@@ -101,7 +101,9 @@ test("a replica counts as missing only when its first transfer has not advanced 
 test("each failed move raises an alert, which a completed move resolves", async () => {
   const leader = await Leader.hooked();
   const move = (id: string, phase: VolumeMove_Phase): Promise<readonly string[]> =>
-    leader.after(2, (tx) => tx.volumeMoves.create(volumeMove({ id, phase, error: `error of ${id}` })));
+    leader.after(2, (tx) =>
+      tx.volumeMoves.create(volumeMove({ id, phase, sourceNodeId: "n1", error: `error of ${id}` })),
+    );
   await leader.after(0, (tx) => tx.volumes.create({ ...homeCopy(), disk: undefined }));
   assert.deepEqual(await move("a", VolumeMove_Phase.FAILED), ["[FIRING] volume `data` failed to move: `error of a`"]);
   assert.deepEqual(await move("b", VolumeMove_Phase.FAILED), ["[FIRING] volume `data` failed to move: `error of b`"]);

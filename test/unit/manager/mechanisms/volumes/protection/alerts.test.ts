@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { startMove } from "../../../../../../manager/lifecycle/volumes/move.ts";
 import { Webhook } from "../../../../../../proto/gen/alerts.ts";
 import { withMeta } from "../../../../../../proto/model/service/stack.ts";
 import type { EpochCluster } from "../../../../../support/clusters/epoch-cluster.ts";
@@ -52,4 +53,18 @@ test("the messages of a failover name its time, then the lost period, then the s
   cluster.setDisk("a.data", { kept: { ids: {} } });
   cluster.reportVolumes("a");
   assert.match(after(60_000), /^\[RESOLVED\] volume `data` no longer has lost writes/);
+});
+
+test("the alert of a failed move ends when the lost node returns, or the service is removed", () => {
+  for (const end of [(each: EpochCluster) => each.bringBack("c"), (each: EpochCluster) => each.removeService("db")]) {
+    const cluster = protectedCluster();
+    const after = subscribe(cluster, "move-failed");
+    cluster.commit((tx) => startMove(tx, { name: "data", nodeRef: "c", fromRef: "" }, "move"));
+    cluster.run();
+    cluster.lose("c");
+    assert.match(after(), /^\[FIRING\] volume `data` failed to move/);
+    assert.equal(after(600_000), "");
+    end(cluster);
+    assert.match(after(30_000) + after(60_000), /^\[RESOLVED\] volume `data` no longer has a failed move/);
+  }
 });

@@ -1,0 +1,77 @@
+// What the leader does when the home of a protected volume shuts down, and how long it holds the host.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { awaitsHandover } from "../../../../../../manager/mechanisms/volumes/failover/shutdown.ts";
+import { ManagerStatus } from "../../../../../../proto/gen/objects.ts";
+import { VolumeMove_Phase } from "../../../../../../proto/gen/volume-moves.ts";
+import type { EpochCluster } from "../../../../../support/clusters/epoch-cluster.ts";
+import { arm, protectedCluster } from "./cluster.ts";
+
+const { FINISHING, STARTING, STOPPING } = VolumeMove_Phase;
+const isHeld = ({ view }: EpochCluster, id: string) => awaitsHandover(view, view.nodes.get(id) ?? assert.fail(id));
+const nodeOfTask = (cluster: EpochCluster) => cluster.running("db").at(-1)?.nodeId;
+
+function shutDown(cluster: EpochCluster, ...ids: string[]): void {
+  for (const id of ids)
+    cluster.changeNode(id, (node) => ({ ...node, description: { ...node.description, shuttingDown: true } }));
+}
+
+function reach(cluster: EpochCluster, phase: VolumeMove_Phase): void {
+  for (let round = 0; cluster.run(), cluster.view.volumeMoves.all()[0]?.phase !== phase; round += 1) {
+    assert.ok(round < 50 && isHeld(cluster, "a"), `the host is held until phase ${phase}`);
+    cluster.step();
+  }
+}
+
+test("the host is held until the target has activated the volume", () => {
+  const cluster = protectedCluster();
+  shutDown(cluster, "a");
+  reach(cluster, STARTING);
+  assert.ok(isHeld(cluster, "a"));
+  cluster.settle();
+  assert.deepEqual([isHeld(cluster, "a"), nodeOfTask(cluster)], [false, "b"]);
+});
+
+test("if the standby is lost before or during the handover, the volume moves to another node", () => {
+  for (const phase of [undefined, STOPPING, FINISHING, STARTING]) {
+    const cluster = protectedCluster();
+    shutDown(cluster, "a");
+    if (phase !== undefined) reach(cluster, phase);
+    cluster.lose("b");
+    cluster.run();
+    assert.ok(isHeld(cluster, "a"), `in phase ${phase}`);
+    cluster.settle();
+    assert.deepEqual([isHeld(cluster, "a"), nodeOfTask(cluster)], [false, "c"], `in phase ${phase}`);
+  }
+});
+
+test("if no move is possible, the standby fetches the last writes at once and takes over when the host is gone", () => {
+  const cluster = protectedCluster();
+  cluster.updateService("db", (spec) => ({ ...spec, minAvailable: 1 }));
+  cluster.settle();
+  shutDown(arm(cluster), "a");
+  cluster.settle();
+  const intervals = cluster.view.volumeJobs
+    .all()
+    .flatMap(({ work }) => (work?.$case === "replicate" ? work.value.intervalMs : []));
+  assert.deepEqual([intervals, cluster.view.volumeMoves.count(), isHeld(cluster, "a")], [[2_000], 0, false]);
+  cluster.lose("a");
+  cluster.settle();
+  cluster.settle(30_000);
+  assert.equal(nodeOfTask(cluster), "b");
+});
+
+test("when a whole cluster shuts down, the managers outlast the protected tasks, and nothing fails over", () => {
+  const cluster = protectedCluster();
+  cluster.changeNode("c", (node) => ({ ...node, managerStatus: ManagerStatus.create() }));
+  shutDown(cluster, "a", "b", "c");
+  cluster.settle();
+  assert.deepEqual([isHeld(cluster, "a"), isHeld(cluster, "c"), cluster.view.volumeMoves.count()], [false, true, 0]);
+  cluster.lose("a");
+  for (const id of ["b", "c"])
+    cluster.changeNode(id, (node) => ({ ...node, description: { ...node.description, shuttingDown: id === "c" } }));
+  cluster.settle();
+  cluster.settle(600_000);
+  assert.deepEqual([isHeld(cluster, "c"), cluster.states("data")], [false, ["a: active", "b: replica"]]);
+});
