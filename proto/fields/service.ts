@@ -69,6 +69,7 @@ const SERVICE_ROWS = {
   endpoint: "nested",
   routes: { flag: "custom", docker: "custom", outputOnly: true, compose: "custom", pretty: "custom" },
   backups: { flag: null, docker: "custom", outputOnly: true, compose: "custom", pretty: "custom" },
+  failover: { flag: null, docker: null, compose: "custom", pretty: null },
   scrub: { flag: null, docker: null, compose: "custom", pretty: null },
   autoscale: {
     type: "autoscalePolicy",

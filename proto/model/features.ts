@@ -373,6 +373,12 @@ export const FEATURES: readonly Feature[] = [
   { level: 5, what: "a task that renews its volumes", fields: ["Task.renewsVolumes?"], otherwise: "refuse" },
   { level: 5, what: "x-tsswarm.scrub", fields: ["ServiceSpec.scrub?"], otherwise: "refuse" },
   DATA_FROM,
+  {
+    level: 5,
+    what: "x-tsswarm.failover",
+    fields: ["ServiceSpec.failover?", "Deployment.gathering"],
+    otherwise: "refuse",
+  },
   { level: 5, what: "--anonymous-volumes", fields: ["ServiceSpec.anonymousVolumes?"], otherwise: "refuse" },
   // An older manager drops them, and the node reports them again in its next session.
   {

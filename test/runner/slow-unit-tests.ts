@@ -16,6 +16,7 @@ export const SLOW_UNIT_TESTS: FileList = {
   "trash/lifetime.test.ts": "counts three days in minutes, and fills the trash",
   "trash/stacks.test.ts": "removes and restores stacks with volumes, and waits hours for their schedules",
   "stacks/trash.test.ts": "deploys and restores dozens of stacks, some larger than a transaction",
+  "stacks/failover.test.ts": "deploys, moves and converts dozens of stacks",
   "stacks/rollback-with-data.test.ts": "deploys dozens of releases",
   "stacks/rollback-with-data-failures.test.ts": "repeats a rollback with a failure or cancellation at every step",
   "operations/conflicts.test.ts": "starts each operation during each other one",

@@ -24,8 +24,10 @@ export type Model = Mapping<{
   volumes: Named<Volume>;
   secrets: Named<FileObject>;
   configs: Named<FileObject>;
-  "x-tsswarm": Mapping<{ protected: boolean }>;
+  "x-tsswarm": Mapping<{ protected: boolean; failover: Failover | false }>;
 }>;
+
+export type Failover = Mapping<{ "max-loss": string }>;
 
 export type Include = Mapping<{ path: Texts; env_file: Texts; project_directory: string }>;
 

@@ -34,6 +34,7 @@ import { specsOf } from "../../../proto/model/service/working-spec.ts";
 import { isTerminal } from "../../../proto/model/task/state.ts";
 import { inheritsNoPidsLimit } from "../../lifecycle/services/inherited-pids.ts";
 import { liveServiceNamed } from "../../persistence/store/lookups.ts";
+import type { StackFailover } from "../../../proto/gen/stack-failover.ts";
 
 /** limits.ts checks the totals. */
 const resources = fields<Resources>({
@@ -122,6 +123,7 @@ export const SERVICE_RULES: Rules<ServiceSpec> = {
   routes: checkRoutes,
   backups: checkBackupSchedules,
   // It has no more than the service's tasks have, and only on copies.
+  failover: fields<StackFailover>({ maxLossMs: "any" }),
   scrub: fields<ScrubSpec>({ command: "any", timeoutMs: "any" }),
   autoscale: fields<AutoscalePolicy>({
     min: "any",

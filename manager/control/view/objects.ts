@@ -210,6 +210,7 @@ export const deployment: Mask<Deployment> = maskOf<Deployment>()(
     reason: progressText,
     why: reasonMask,
     fill: () => undefined,
+    gathering: () => [],
     rewind: maskOf<Rewind>()(["phase", "to", "before", "volumes", "wasMismatched"], {}),
   },
 );

@@ -35,6 +35,7 @@ import { listedTrash } from "./trash.ts";
 import { type Reader, owns, visibleObject } from "./visible.ts";
 import type { ListOperationsResponse } from "../../../proto/gen/operations.ts";
 import { operation } from "./operations.ts";
+import type { StackVolumeProtection } from "../../../proto/gen/stack-failover.ts";
 
 type Method = keyof Control.ControlService;
 type Response<M extends Method> = ReturnType<Control.ControlService[M]["responseDeserialize"]>;
@@ -149,6 +150,9 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
     maskOf<DeploymentProgress>()(["warnings"], {
       steps: each(visible("deploymentStep", reader)),
       deployment: visible("deployment", reader),
+      protection: each(
+        maskOf<StackVolumeProtection>()(["volume", "standbyHostname", "isCopying"], { problem: withoutCause }),
+      ),
     }),
   getTask: (reader) => visible("task", reader),
   listTasks: (reader) => maskOf<Control.ListTasksResponse>()([], { tasks: each(visible("task", reader)) }),

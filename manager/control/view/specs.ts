@@ -14,6 +14,7 @@ import type * as Specs from "../../../proto/gen/specs.ts";
 import { containerSpec, logConfig } from "./container.ts";
 import { type Mask, each, hiddenList, maskOf, omitted } from "./mask.ts";
 import { acmeConfig, autoscalePolicy, routeConfig, routerConfig } from "./routes.ts";
+import type { StackFailover } from "../../../proto/gen/stack-failover.ts";
 
 export const platform: Mask<Specs.Platform> = maskOf<Specs.Platform>()(["architecture", "os"], {});
 
@@ -112,6 +113,7 @@ export const serviceSpec: Mask<Specs.ServiceSpec> = maskOf<Specs.ServiceSpec>()(
     autoscale: autoscalePolicy,
     // Like any command, it may hold a password.
     scrub: omitted,
+    failover: maskOf<StackFailover>()(["maxLossMs"], {}),
     backups: maskOf<BackupSchedules>()([], {
       schedules: each(backupSchedule),
     }),

@@ -54,6 +54,7 @@ export function oneOffSpec(service: NormalizedService, run: Run): EveryField<Ser
     autoscale: undefined,
     backups: undefined,
     scrub: undefined,
+    failover: undefined,
   };
 }
 

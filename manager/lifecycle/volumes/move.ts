@@ -14,21 +14,20 @@ import { newId } from "../../../proto/model/ids.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { diskStateOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
-import { isMoveActive, volumesText, CANCELLED } from "../../../proto/model/volume/move.ts";
+import { isMoveActive, CANCELLED } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
-import { isOneOff } from "../../../proto/model/service/one-off.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import type { ReadTx, WriteTx } from "../../persistence/store/tx.ts";
 import { copyOn, hostOf, isHome } from "../../mechanisms/volumes/copies.ts";
 import { type MoveGroup, groupsOn } from "../../mechanisms/volumes/moves/group.ts";
 import { failMove, isReversible } from "../../mechanisms/volumes/moves/outcome.ts";
 import { arrivalOf } from "../../mechanisms/volumes/moves/readiness.ts";
-import { whyNotCurrent, whyStuck } from "../../mechanisms/volumes/moves/source.ts";
+import { whyNotCurrent } from "../../mechanisms/volumes/moves/source.ts";
 import { OPEN_MOVES_MAX, newMove, openMoveCount } from "../../mechanisms/volumes/moves/start.ts";
-import { whyUnfit } from "../../mechanisms/volumes/moves/target.ts";
+import { checkMove } from "../../mechanisms/volumes/moves/check.ts";
 import { nodesOf } from "../../mechanisms/volumes/obstacle.ts";
-import { adviceFor, explainLost } from "../../mechanisms/volumes/remedies/remedies.ts";
+import { adviceFor } from "../../mechanisms/volumes/remedies/remedies.ts";
 import { findNode } from "../nodes/nodes.ts";
 import type { NodeQueryDeps } from "../../mechanisms/calls/query-nodes.ts";
 import { plannedVolumes } from "./plan-moves.ts";
@@ -113,28 +112,13 @@ function movesOf(tx: ReadTx, { fromRef, name }: CancelVolumeMoveRequest): readon
   return moves.filter((move) => isMoveActive(move) && move.volumes.includes(name));
 }
 
-/**
- * A move stops the tasks that use the volume. Others start again afterwards, but a one-off command would stay half
- * done, so it blocks the move.
- */
-function whyInterrupts({ members }: MoveGroup): string | undefined {
-  const name = members.find(({ service }) => isOneOff(service.spec))?.service.spec.name;
-  return name && `that would stop a one-off command: wait until it has exited, or run "tsswarm service rm ${name}"`;
-}
-
 function checked(tx: ReadTx, request: Request): { readonly group: MoveGroup; readonly target: NormalizedNode } {
   const { name, nodeRef } = request;
   const target = findNode(tx, nodeRef);
   const source = sourceOf(tx, request);
   const group = groupsOn(tx, source)([name]);
-  for (const volume of group.volumes) checkVolumeStart(tx, { kind: "move", volume });
-  const reason =
-    explainLost(tx, copyOn(tx, source, name)) ??
-    whyStuck(tx, group) ??
-    whyInterrupts(group) ??
-    whyUnfit(tx, group, target);
-  if (reason === undefined) return { group, target };
-  throw preconditionError(`cannot move ${volumesText(group.volumes)} to ${nodeName(target)}: ${reason}`);
+  checkMove(tx, { group, name, target });
+  return { group, target };
 }
 
 /** The home or, for a volume that has none, the only current copy. */

@@ -1,6 +1,5 @@
 // Predicts volume moves for `volume move --plan` and `node drain --move-volumes --plan`. Writes nothing.
 
-import type { StreamFrame } from "../../../proto/gen/streams.ts";
 import { PlannedVolume } from "../../../proto/gen/volume-moves.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
@@ -10,10 +9,8 @@ import type { ReadTx } from "../../persistence/store/tx.ts";
 import { type MoveGroup, servicesOf } from "../../mechanisms/volumes/moves/group.ts";
 import { whyStuck } from "../../mechanisms/volumes/moves/source.ts";
 import { OPEN_MOVES_MAX, homeGroupsOn } from "../../mechanisms/volumes/moves/start.ts";
-import { type NodeQueryDeps, queryEach, queryNode } from "../../mechanisms/calls/query-nodes.ts";
-
-/** Timeout for a node to measure its volumes. */
-const MEASURE_TIMEOUT_MS = 10_000;
+import { type NodeQueryDeps, queryEach } from "../../mechanisms/calls/query-nodes.ts";
+import { measureVolumes } from "../../mechanisms/calls/measure-volumes.ts";
 
 export interface PlannedMove {
   readonly group: MoveGroup;
@@ -62,16 +59,7 @@ export async function plannedVolumes(
 ): Promise<readonly PlannedVolume[]> {
   const bySource = [...Map.groupBy(moves, ({ group }) => group.source)];
   const rows = queryEach(bySource, async ([node, own]) => {
-    const sizes = new Map<string, number | undefined>(
-      own.flatMap(({ group }) => group.volumes.map((name) => [name, undefined])),
-    );
-    const take = (frame: StreamFrame["frame"]): boolean => {
-      for (const { name, sizeBytes } of frame?.$case === "volumes" ? frame.value.volumes : [])
-        if (sizes.has(name)) sizes.set(name, sizeBytes);
-      return [...sizes.values()].includes(undefined);
-    };
-    const kind = { $case: "volumes", value: { sizes: true, labels: [] } } as const;
-    await queryNode(deps, { node, kind, ms: MEASURE_TIMEOUT_MS, take }, signal);
+    const sizes = await measureVolumes(deps, { node, names: own.flatMap(({ group }) => group.volumes) }, signal);
     return own.flatMap(({ group, target }) =>
       group.volumes.map((name) => ({
         name,

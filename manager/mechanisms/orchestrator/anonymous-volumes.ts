@@ -154,7 +154,8 @@ function keepVolumes(tx: WriteTx, id: string, run: KeepRun): StepResult {
   const withCopies = (all: readonly Mount[]): readonly Mount[] => withKeptCopies(all, [...all, ...copies]);
   const mounts = withKeptMounts(withCopies(container.mounts), [
     ...container.mounts.filter(isKeptVolume),
-    ...kept.filter(isOwn),
+    // The container runs on a plain directory, whatever the service requests for its successor.
+    ...kept.filter(isOwn).map((mount) => ({ ...mount, volumeOptions: {} })),
   ]);
   const spec = withMounts(service.spec, withKeptMounts(withCopies(ofService), kept));
   if (spec.task.container.mounts.length > IMAGE_VOLUMES_MAX) return 1;

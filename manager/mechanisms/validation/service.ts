@@ -46,6 +46,7 @@ import {
 } from "./fields.ts";
 import { checkScrub } from "./scrub.ts";
 import { checkAutoscalePolicy } from "./autoscale.ts";
+import { checkMaxLoss } from "../../../proto/model/volume/stack-failover.ts";
 
 /** Maximum encoded size of a spec. Every task stores part of it, and a service stores two specs. */
 export const SPEC_BYTES_MAX: number = SERVICE_SPEC.max;
@@ -82,6 +83,7 @@ export function validateServiceSpec(spec: NormalizedServiceSpec): void {
   checkEndpointMode(spec);
   checkRoutes(spec);
   checkBackupSchedules({ path: "backups", value: backupSchedulesOf(spec) });
+  if (spec.failover !== undefined) checkMaxLoss(spec.failover.maxLossMs);
   if (spec.scrub !== undefined) checkScrub({ path: "scrub", value: spec.scrub });
   checkAttachments({ path: "task.networks", value: spec.task.networks }, spec);
   checkUpdateConfig({ path: "update", value: spec.update });

@@ -10,6 +10,7 @@ import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { KEPT_LABEL, isKeepablePath, keptVolumePrefix } from "../../../proto/model/volume/anonymous.ts";
 import { directoryKey, directoryOfKey } from "../../../proto/model/volume/project-volumes.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
+import { keptOptionsOf } from "../../../proto/model/volume/stack-failover.ts";
 
 /** How much of a path fits in a volume's name. */
 const KEY_LENGTH_MAX = 140;
@@ -49,15 +50,21 @@ export function newKeptMount(
 }
 
 export function keptMount(
-  { labels }: NormalizedServiceSpec,
+  spec: NormalizedServiceSpec,
   { isVolumeOfImage, path, source }: Pick<KeptVolume, "isVolumeOfImage" | "path" | "source">,
 ): Mount {
-  const stack = labels[STACK_LABEL];
+  const stack = spec.labels[STACK_LABEL];
   const volumeLabels = {
     [KEPT_LABEL]: isVolumeOfImage ? "image" : "mount",
     ...(stack !== undefined && { [STACK_LABEL]: stack }),
   };
-  return Mount.create({ type: Mount_Type.VOLUME, source, target: path, volumeLabels });
+  return Mount.create({
+    type: Mount_Type.VOLUME,
+    source,
+    target: path,
+    volumeLabels,
+    volumeOptions: keptOptionsOf(spec),
+  });
 }
 
 /**

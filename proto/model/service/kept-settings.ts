@@ -9,7 +9,7 @@ import { mergeVolumePolicy } from "../volume/policy.ts";
 
 type Kept = Pick<
   ServiceSpec,
-  "onVolumeUnavailable" | "routes" | "autoscale" | "backups" | "anonymousVolumes" | "scrub"
+  "onVolumeUnavailable" | "routes" | "autoscale" | "backups" | "anonymousVolumes" | "scrub" | "failover"
 >;
 
 /** Returns the service spec to store. */
@@ -17,6 +17,7 @@ export function withKeptSettings<T extends Kept>(requested: T, before: Kept | un
   const autoscale = requested.autoscale ?? before?.autoscale;
   const backups = requested.backups ?? before?.backups;
   const scrub = requested.scrub ?? before?.scrub;
+  const failover = requested.failover ?? before?.failover;
   return {
     ...mergeVolumePolicy(requested, before),
     routes: keptRoutes(requested.routes, { stored: before?.routes }),
@@ -24,6 +25,7 @@ export function withKeptSettings<T extends Kept>(requested: T, before: Kept | un
     autoscale: autoscale?.max === 0 ? undefined : autoscale,
     backups: backups?.schedules.length === 0 ? undefined : backups,
     scrub: scrub?.command.length === 0 ? undefined : scrub,
+    failover: failover?.maxLossMs === 0 ? undefined : failover,
   };
 }
 

@@ -10,8 +10,9 @@ import { isIngressPort } from "../network/port.ts";
 import { hasRouteTargets } from "../routes/targets.ts";
 import { clusterAttachments } from "./networks.ts";
 import { TaskState } from "./state.ts";
-import { declaredMounts } from "../volume/anonymous.ts";
+import { declaredMounts, isKeptVolume } from "../volume/anonymous.ts";
 import { boundFileVersion, isBoundFile } from "../volume/bound-file.ts";
+import { failsOver } from "../volume/sized.ts";
 
 /** Whether the task can match the service's spec without being replaced. */
 export function isCurrentVersion(task: NormalizedTask, service: NormalizedService): boolean {
@@ -83,6 +84,8 @@ function comparable(spec: NormalizedTaskSpec): object {
   return {
     ...spec,
     container: { ...spec.container, mounts, secrets, imageDigest, pinsLater: undefined },
+    // A container enters a volume's fence only when it is created.
+    keptOptions: spec.container.mounts.filter(isKeptVolume).find(failsOver)?.volumeOptions,
     networks,
     discovery: spec.discovery?.links,
     limits: spec.limits.inheritsPids === true ? { ...spec.limits, pids: 0, inheritsPids: undefined } : spec.limits,

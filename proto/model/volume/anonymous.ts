@@ -12,6 +12,7 @@ import { isPlugin } from "./drivers.ts";
 import { isKeptCopy } from "./bound-file.ts";
 import { declaredCopy, isKeepableCopy, withKeptCopies } from "./kept-copies.ts";
 import { isKeptAnonymous } from "./project-volumes.ts";
+import { keptOptionsOf } from "./stack-failover.ts";
 
 /** Its value is "image" for a VOLUME, or "mount" for a mount without a source. */
 export const KEPT_LABEL = "tsswarm.anonymous";
@@ -69,7 +70,7 @@ function unnamed(mounts: readonly Mount[]): readonly Mount[] {
   return mounts.flatMap((mount) => {
     const { [KEPT_LABEL]: origin, [STACK_LABEL]: _stack, ...volumeLabels } = mount.volumeLabels;
     if (origin === undefined) return [mount];
-    return origin === "mount" ? [{ ...mount, source: "", volumeLabels }] : [];
+    return origin === "mount" ? [{ ...mount, source: "", volumeLabels, volumeOptions: {} }] : [];
   });
 }
 
@@ -86,7 +87,7 @@ export function withKeptMounts(mounts: readonly Mount[], kept: readonly Mount[])
     if (found === undefined) return mount;
     const stack = found.volumeLabels[STACK_LABEL];
     const volumeLabels = { ...mount.volumeLabels, ...(stack !== undefined && { [STACK_LABEL]: stack }) };
-    return labeled({ ...mount, source: found.source, volumeLabels }, "mount");
+    return labeled({ ...mount, source: found.source, volumeLabels, volumeOptions: found.volumeOptions }, "mount");
   });
   const ofImage = kept.filter(({ volumeLabels }) => volumeLabels[KEPT_LABEL] === "image").map(({ target }) => target);
   const added = uncoveredPaths(declared, ofImage)
@@ -113,7 +114,12 @@ export function withKeptVolumesOf<Spec extends ServiceSpec>(spec: Spec, before: 
   const { mounts } = task.container;
   const earlier = before?.task?.container?.mounts ?? [];
   const isDropped = before === undefined || spec.anonymousVolumes === "discard";
-  const kept = isDropped ? [] : [...earlier, ...mounts].filter(isKeptVolume);
+  // No user can write these mounts, so each new spec gives a conversion that failed another try.
+  const kept = (isDropped ? [] : [...earlier, ...mounts].filter(isKeptVolume)).map((mount) => ({
+    ...mount,
+    volumeOptions: keptOptionsOf(spec),
+    volumeStaysPlain: undefined,
+  }));
   const hasCopies = mounts.some((mount) => isKeptCopy(mount) || isKeepableCopy(mount));
   if (kept.length === 0 && !hasKeptVolumes(spec) && !hasCopies) return spec;
   const container = { ...task.container, mounts: withKeptMounts(withKeptCopies(mounts, earlier), kept) };

@@ -33,7 +33,7 @@ export const REPLICA_INTERVAL_MAX_MS = 86_400_000;
 export const MAX_LOSS_MIN_MS = 15_000;
 /** The part of the maximum loss that the lease needs. The rest is for one interval and one transfer. */
 const LEASE_ALLOWANCE_MS = 11_000;
-const MAX_LOSS_MAX_MS = 3 * REPLICA_INTERVAL_MAX_MS;
+export const MAX_LOSS_MAX_MS: number = 3 * REPLICA_INTERVAL_MAX_MS;
 
 /** The names of the stored fields are those of VolumeDisk. */
 export interface SizedOptions {

@@ -298,6 +298,7 @@ function policyChanges(): readonly Change[] {
     ...each("onDisconnect.", { action: DisconnectPolicy_Action.REPLACE, replaceAfterMs: 60_000 }),
     ...each("rebalance.", { automatic: true, movesPerMinute: 60 }),
     ...each("rebalance.", { automatic: false }),
+    ...each("failover.", { maxLossMs: 30_000 }),
     ...each("scrub.", { command: ["true"], timeoutMs: 60_000 }),
   ];
 }

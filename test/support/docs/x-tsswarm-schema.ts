@@ -242,6 +242,18 @@ export function xTsswarmSchema(): object {
             description: "Removing the stack or overwriting its data then needs its name typed, or an admin.",
             anyOf: [{ type: "boolean" }, VARIABLE],
           },
+          failover: {
+            description: "All of the stack's volumes fail over together, losing at most max-loss of the latest writes.",
+            anyOf: [
+              { const: false },
+              {
+                type: "object",
+                required: ["max-loss"],
+                properties: { "max-loss": settingSchema({ type: "duration", ...NO_COLUMNS }) },
+                ...CLOSED,
+              },
+            ],
+          },
         },
         patternProperties: { "^x-": true },
         additionalProperties: false,

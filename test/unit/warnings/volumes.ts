@@ -12,10 +12,15 @@ export const VOLUMES: WarningTable = {
     "volume-conversion": "The pause is short, and the old copy stays until the task is healthy.",
     "volume-keeps-size": "No data is cut off, and a full volume fails writes with an error.",
     "volume-stays": "Keeping the volume is the safe outcome.",
+    "volumes-gathered": "A move loses nothing, and its pause is short.",
+    "shared-node": "It says where tasks run, which `whatif` predicts too.",
+    "not-failing-over":
+      "The data is on shared storage or declared per node, so its tasks run elsewhere without a failover.",
     "failover-state": "It reports a state that alerts and `doctor --cluster` report too.",
     "docker-path": "It says which directory a bind of Docker's own paths shows, and a label chooses the other.",
   },
   limit: {
+    "failover-cost": "A replica needs disk space, and snapshots need a file system that syncs more slowly.",
     "home-lost": "The node with the data is gone, and tasks wait for it unless their policy is `empty`.",
     "copies-diverged": "Both copies are kept, because only the user can merge them.",
     "failover-lost-writes":
@@ -27,6 +32,7 @@ export const VOLUMES: WarningTable = {
     "node-not-listed": "A node that does not respond cannot list its volumes.",
   },
   requested: {
+    "stack-failover-off": "The user removed the setting, rolled back or deployed a preview, and no data is lost.",
     "starts-without-data": "Only the policy `empty`, or forgetting the home, lets a task start without its data.",
     "replicas-apart":
       "A service that is created with several replicas keeps Docker's meaning, in which each node has a copy.",

@@ -8,6 +8,7 @@ import { progressLines as routeLines } from "../service/progress/lines.ts";
 import { fillLines } from "./data-from.ts";
 import type { ExpiryEvent } from "./expiry.ts";
 import { printLifetime } from "../../../../proto/model/service/expiry.ts";
+import { protectionLines } from "./protection.ts";
 
 /** With `quiet`, only the actions on objects have lines. */
 export function progressLines(
@@ -20,6 +21,7 @@ export function progressLines(
   if (event.kind === "data") return fillLines(event, { quiet });
   if (quiet || event.kind === "accepted") return [];
   if (event.kind === "expiry") return [expiryLine(event)];
+  if (event.kind === "protecting" || event.kind === "protected") return protectionLines(event);
   if (event.kind === "files-stored") return [`Sent ${event.path} (${printBytes(event.bytes)})`];
   if (event.kind === "rolling-back") return [`Failed: ${event.deployment.reason}`];
   if (event.kind === "deployed") {

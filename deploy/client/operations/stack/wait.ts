@@ -27,6 +27,7 @@ import type { ExpiryEvent } from "./expiry.ts";
 import { printDuration } from "../../../../proto/base/units.ts";
 import type { Rewind } from "../../../../proto/gen/release-data.ts";
 import { RewindPhase } from "../../../../proto/model/service/release-data.ts";
+import { type ProtectionEvent, untilProtected } from "./protection.ts";
 
 const NAMES_MAX = 5;
 
@@ -52,6 +53,7 @@ export type StackEvent =
   | FilesStored
   | DataEvent
   | ExpiryEvent
+  | ProtectionEvent
   | RouteProgress;
 
 export interface StackResult extends DeploymentProgress {
@@ -123,6 +125,8 @@ export async function followDeployment(
   const services = steps.filter((step) => step.kind === StepKind.SERVICE && routed.includes(step.name));
   const serviceIds = services.map(({ objectId }) => objectId);
   await untilServed(client, { isChecked, serviceIds, toleratesCluster: ignoresUnavailable }, onProgress);
+  const wait = { stack: name, requestId: deployment.requestId, timeoutMs: request.timeoutMs ?? 0 };
+  await untilProtected(client, { ...wait, first: result.protection, isTolerant: ignoresUnavailable }, onProgress);
   if (unchecked.length > 0) {
     const outcome = `Stack ${name} is ${changed ? "deployed" : "unchanged"}`;
     const fix = "Deploy again when the registry is reachable, or use --resolve-image changed to skip the lookup";
@@ -192,7 +196,8 @@ export async function watchSteps(
   const open = (): AsyncIterable<DeploymentProgress> =>
     control.watchDeployment({ stack: name, requestId: last?.requestId ?? requestId }, { signal: client.signal });
   try {
-    return await follow(client, { open, isFirstCall: requestId === "" }, ({ deployment, steps, warnings }) => {
+    return await follow(client, { open, isFirstCall: requestId === "" }, (progress) => {
+      const { deployment, protection, steps, warnings } = progress;
       reportFill(onProgress, { fill: deployment?.fill, before: last?.fill });
       for (const step of steps) {
         onProgress(detach ? { kind: "step-planned", step } : { kind: "step", step, before: known.get(step.id) });
@@ -202,7 +207,7 @@ export async function watchSteps(
         const all = [...known.values()];
         const changed =
           current.rewind !== undefined || hasFilled(current.fill) || all.some(({ action }) => action !== Action.KEEP);
-        return { deployment: current, warnings, steps: all, changed };
+        return { deployment: current, protection, warnings, steps: all, changed };
       };
       const isHeld = leavesHeldRollback && known.values().some(({ why }) => isReason(why, "rollback-held"));
       if (deployment === undefined)

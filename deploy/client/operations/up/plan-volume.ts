@@ -15,6 +15,7 @@ import { planDirectory } from "./edits/plan.ts";
 import { type LocalScope, packAll } from "./local-paths.ts";
 import type { PackedFiles } from "./pack-files.ts";
 import type { VolumePlan } from "./volume-plan.ts";
+import { driverOptionsOf } from "../../../docker/compose/stack/failover.ts";
 
 /** What the cluster has for a stack's binds. */
 export interface StoredBinds {
@@ -70,12 +71,13 @@ function cannotReplace({ at, path }: LocalSource, { obstacles }: LocalScope): vo
 function announceVolume(
   { at, isFile, mountPoints, path }: LocalSource,
   name: string,
-  { local, model, notes }: LocalScope,
+  { local, model, notes, stack }: LocalScope,
 ): boolean {
-  const { driver = "", driver_opts = {}, external = false } = own(model.volumes, directoryKey(path)) ?? {};
+  const declared = own(model.volumes, directoryKey(path)) ?? {};
+  const { driver = "", external = false } = declared;
+  const volumeOptions = driverOptionsOf(declared, { model, stack });
   const isPlain =
-    !external &&
-    hasPlainStorage({ ...Mount.create(), type: Mount_Type.VOLUME, volumeDriver: driver, volumeOptions: driver_opts });
+    !external && hasPlainStorage({ ...Mount.create(), type: Mount_Type.VOLUME, volumeDriver: driver, volumeOptions });
   const exists = local.inspect(path).kind !== "missing";
   const start = isPlain ? (exists ? "starts with the local files" : "starts empty") : "gets no local files";
   const effect = isFile === true ? "ties a single replica to its node: if the service only reads it, add :ro" : start;

@@ -126,10 +126,13 @@ function included(entry: Include, how: CombineContext): Model {
   }));
   const env = withEnvFiles(envFiles ?? [{ absolute: join(directory, ".env"), required: false }], reading);
   const files = paths.map((path) => ({ path, from }));
-  const { services, networks, volumes, secrets, configs } = combineForCompose(files, {
-    ...how,
-    reading: { ...reading, directory, env },
-  });
+  const model = combineForCompose(files, { ...how, reading: { ...reading, directory, env } });
+  const { services, networks, volumes, secrets, configs, "x-tsswarm": settings } = model;
+  if (settings?.failover)
+    throw errorAt(
+      locationOf(settings, "failover"),
+      "x-tsswarm.failover applies to the whole stack: move it from this included file to the project's own",
+    );
   const atHome = (each: Service): Service =>
     each.build === undefined ? each : { ...each, build: { context: directory, ...each.build } };
   return { services: mapNamed(services, atHome), networks, volumes, secrets, configs };

@@ -102,7 +102,8 @@ function unlessEmpty({ base, over = "" }: Pair): unknown {
 
 export function mergeModels({ base, over }: { readonly base: Model; readonly over: Model }, dialect: Dialect): Model {
   const { services, networks, volumes, secrets, configs } = over;
-  const taken = dialect === "stack" ? { services, networks, volumes, secrets, configs, [ORIGIN]: over[ORIGIN] } : over;
+  const known = { services, networks, volumes, secrets, configs, "x-tsswarm": over["x-tsswarm"] };
+  const taken = dialect === "stack" ? { ...known, [ORIGIN]: over[ORIGIN] } : over;
   return merge({ base, over: taken }, { path: "", dialect }) as Model;
 }
 

@@ -6,6 +6,7 @@ import { withErrorContext } from "../location.ts";
 import type { VolumeBackup, VolumeExtension, VolumeTest } from "../types.ts";
 import { type Field, type Reader, fieldError, fields, member, oneOrList, orNull, pathOf } from "./field.ts";
 import { anything, count, duration, text } from "./values.ts";
+import { misplacedFailover } from "./failover.ts";
 
 const keep = fields({ last: count, hourly: count, daily: count, weekly: count, monthly: count, yearly: count });
 const testForm = fields({ schedule, command, timeout: duration, service: text });
@@ -57,7 +58,10 @@ function backup(field: Field): VolumeBackup {
   return found;
 }
 
-export const volumeExtension: Reader<VolumeExtension> = fields({ backup: orNull(oneOrList(backup)) });
+export const volumeExtension: Reader<VolumeExtension> = fields({
+  backup: orNull(oneOrList(backup)),
+  failover: misplacedFailover,
+});
 
 /** Any other `x-` key is valid and ignored, so a misspelled one would silently schedule nothing. */
 export function otherVolumeExtension(field: Field): unknown {

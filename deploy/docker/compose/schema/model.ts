@@ -9,6 +9,7 @@ import { shortFor } from "./service-forms.ts";
 import { service } from "./service.ts";
 import { anything, flag, text, textOrTexts } from "./values.ts";
 import { checkVersionKeys, version } from "./version.ts";
+import { failover, misplacedFailover } from "./failover.ts";
 
 const include = shortFor("path", fields({ path: textOrTexts, env_file: textOrTexts, project_directory: text }));
 
@@ -23,7 +24,8 @@ const top = fields(
     secrets: objects(secret),
     configs: objects(config),
     models: composeOnly(anything),
-    "x-tsswarm": orNull(fields({ protected: flag })),
+    failover: misplacedFailover,
+    "x-tsswarm": orNull(fields({ protected: flag, failover })),
   },
   extension(anything),
 );

@@ -12,6 +12,7 @@ import { type Field, type Reader, fields, named, noteComposeOnly, oneOrList, pat
 import { routes } from "./routes.ts";
 import { scrub } from "./scrub.ts";
 import { text } from "./values.ts";
+import { misplacedFailover } from "./failover.ts";
 
 export const EXTENSION = "x-tsswarm";
 
@@ -96,6 +97,7 @@ function unknownKey(field: Field): void {
     noteComposeOnly(field);
     return;
   }
+  if (key === "failover") misplacedFailover(field);
   const underscored = key.replaceAll("-", "_");
   const fix = Object.hasOwn(KEYS, underscored)
     ? `did you mean ${underscored}?`

@@ -9,6 +9,7 @@ import { checkDriverOptions, checkVolumeDriver } from "../../../../proto/model/v
 import { type SourceLocation, own, locationOf, errorAt, withErrorContext } from "../location.ts";
 import type { Service, ServiceMount } from "../types.ts";
 import { type StackScope, choice, convertEach, fullName, warnIgnored, createMessage, stackLabels } from "./scope.ts";
+import { driverOptionsOf } from "./failover.ts";
 
 const TYPES = { bind: Mount_Type.BIND, volume: Mount_Type.VOLUME, tmpfs: Mount_Type.TMPFS, image: Mount_Type.IMAGE };
 /** Options that every tmpfs has anyway. Earlier releases did not store them, so storing them would replace tasks. */
@@ -60,7 +61,8 @@ function namedVolume({ source: key = "", volume }: ServiceMount, scope: StackSco
   const declared = own(scope.model.volumes, key) ?? {};
   const source = fullName(scope, key, declared);
   if (declared.external === true) return { source };
-  const { driver: volumeDriver = "", driver_opts: volumeOptions = {} } = declared;
+  const { driver: volumeDriver = "" } = declared;
+  const volumeOptions = driverOptionsOf(declared, scope);
   withErrorContext(locationOf(declared, "driver"), `volume ${key}`, () => checkVolumeDriver(volumeDriver));
   withErrorContext(locationOf(declared, "driver_opts"), `volume ${key}`, () =>
     checkDriverOptions(volumeDriver, volumeOptions),

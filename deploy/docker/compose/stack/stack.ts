@@ -35,6 +35,7 @@ import { scrubOf, withExtension } from "./x-tsswarm.ts";
 import { autoscaleOf } from "./scaling.ts";
 import { withSidecars } from "../up/sidecars.ts";
 import { attempt } from "../read-context.ts";
+import { failoverOf } from "./failover.ts";
 
 export const IMAGE_LABEL = "com.docker.stack.image";
 
@@ -143,6 +144,7 @@ function serviceSpec(
     endpoint: part((each) => endpointOf(each, scope)),
     autoscale: part(autoscaleOf),
     scrub: scrubOf(service),
+    failover: failoverOf(scope),
     routes: part((each) => routeListOf(each, scope)),
     // Always set, for the same reason. `withBackups` adds the schedules.
     backups: { schedules: [] },

@@ -10,7 +10,7 @@ import { isSystemPath } from "../../../../proto/model/volume/storage.ts";
 import { type SourceLocation, locationOf, sortedBy } from "../location.ts";
 import { type StackScope, fullName } from "../stack/scope.ts";
 import type { Model, Service, ServiceMount } from "../types.ts";
-import { whySpreads } from "./single-copy.ts";
+import { whySpreads } from "../../../../proto/model/service/spread.ts";
 
 const NAMED_MAX = 5;
 

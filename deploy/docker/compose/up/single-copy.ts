@@ -1,12 +1,13 @@
-// Gives each local named volume one copy under `up`, as it has on one host, and notes where tasks get a copy per node.
+// Gives each local named volume one copy under `up`, as it has on one host, and in a stack that fails over. It notes
+// where tasks get a copy per node.
 
 import { asWarning } from "../../../../proto/base/warning.ts";
-import { type Mount, VolumePolicy } from "../../../../proto/gen/specs.ts";
+import type { Mount } from "../../../../proto/gen/specs.ts";
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
-import { isFixedPort } from "../../../../proto/model/network/port.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { peakReplicas } from "../../../../proto/model/service/autoscale.ts";
-import { isGlobal } from "../../../../proto/model/service/mode.ts";
+import { isJob } from "../../../../proto/model/service/mode.ts";
+import { whySpreads } from "../../../../proto/model/service/spread.ts";
 import { isTemplate } from "../../../../proto/model/task/template.ts";
 import { storageKindOf } from "../../../../proto/model/volume/storage.ts";
 import { locationOf } from "../location.ts";
@@ -29,6 +30,14 @@ export function withSingleCopies(
       locationOf(service, "volumes"),
       asWarning("replicas-apart", `each node has its own copy of volume ${source}, ${advice}`),
     );
+  // Only a home can fail over. The options of failover give a service's volume one, but not a job's.
+  if (spec.failover !== undefined && spreads === undefined) {
+    const needsOne = (mount: Mount): boolean => local.includes(mount) && (scope.reading.isUp || isJob(spec));
+    return withMounts(
+      spec,
+      mounts.map((mount) => (needsOne(mount) ? { ...mount, volumeSingleCopy: true } : mount)),
+    );
+  }
   if (!scope.reading.isUp) {
     if (spreads === undefined && (peakReplicas(spec) ?? 1) > 1)
       for (const mount of local.filter((each) => hasOtherUsers(each, service, scope)))
@@ -52,16 +61,6 @@ export function withSingleCopies(
     spec,
     mounts.map((mount) => (local.includes(mount) ? { ...mount, volumeSingleCopy: isSingle(mount) } : mount)),
   );
-}
-
-/** The setting with which the file requests several nodes. */
-export function whySpreads(spec: NormalizedServiceSpec): string | undefined {
-  if (isGlobal(spec)) return "the global mode";
-  const replicas = peakReplicas(spec) ?? 1;
-  if (replicas <= 1) return undefined;
-  if (replicas > (spec.task.placement.maxReplicasPerNode || Infinity)) return "max_replicas_per_node";
-  if (spec.onVolumeUnavailable === VolumePolicy.EMPTY) return "on_volume_unavailable: empty";
-  return spec.endpoint.ports.some(isFixedPort) ? "a host port that only one replica per node can open" : undefined;
 }
 
 function hasOtherUsers({ target }: Mount, service: Service, { model }: StackScope): boolean {

@@ -1,8 +1,9 @@
-// Rejects a deploy if services that must run together have no node in common, because one would wait until the timeout.
+// Finds the services of a stack that must run together, and says so in the plan. It rejects a deploy if they have no node
+// in common, because one would wait until the timeout.
 
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import { shortList } from "../../../../proto/base/text.ts";
-import type { NormalizedNode, NormalizedService } from "../../../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedService, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { SAME_NODE } from "../../../../proto/model/service/cluster-losses.ts";
 import { meetsPlacement } from "../../../../proto/model/service/placement.ts";
 import { hasSingleCopy } from "../../../../proto/model/volume/storage.ts";
@@ -11,14 +12,19 @@ import { NodeLoad } from "../../../mechanisms/placement/node-load.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { hostOf, mayHaveData } from "../../../mechanisms/volumes/copies.ts";
 import { linkedSlots } from "../../../mechanisms/volumes/links/group.ts";
-import { type ServiceSlot, needsTask, plannedTask } from "../../../mechanisms/volumes/placement/slots.ts";
+import { type ServiceSlot, needsTask, plannedTask, slotsOf } from "../../../mechanisms/volumes/placement/slots.ts";
 import { nodeArgument } from "../../../mechanisms/volumes/remedies/options.ts";
 import { requirementsOf } from "../../../mechanisms/volumes/requirements.ts";
-import { nextTaskOf } from "../../../mechanisms/volumes/uses.ts";
+import { affectsPlacement, nextTaskOf } from "../../../mechanisms/volumes/uses.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo } from "../../services/ownership/stack-members.ts";
+import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
+import { isJob } from "../../../../proto/model/service/mode.ts";
+import { failsOver } from "../../../../proto/model/volume/sized.ts";
+import { deployedServices } from "../../../persistence/store/lookups.ts";
 
 const NAMED_MAX = 5;
+const LISTED_MAX = 20;
 
 /** Call this after all steps are simulated. Adds the group's service IDs to `checked`. Throws FailedPrecondition. */
 export function checkGroup({ real, stack, view }: Draft, first: NormalizedService, checked: Set<string>): void {
@@ -30,7 +36,8 @@ export function checkGroup({ real, stack, view }: Draft, first: NormalizedServic
     (each) => isBound(each.service) && view.nodes.all().some((node) => suits(node, each)),
   );
   for (const { service } of group) checked.add(service.id);
-  if (group.length === 0) return;
+  // failover/plan.ts has stricter rules for these, and moves their volumes.
+  if (group.length === 0 || hasFailover(group)) return;
   const nodes = view.nodes.all().filter((node) => group.every((each) => suits(node, each)));
   if (nodes.length === 0)
     reject(
@@ -43,12 +50,65 @@ export function checkGroup({ real, stack, view }: Draft, first: NormalizedServic
   if (problem !== undefined) reject(group, problem);
 }
 
+/** The stack's linked slots after the deploy, and each other slot by itself. */
+export function groupsOf({ stack, view }: Pick<Draft, "stack" | "view">): readonly (readonly ServiceSlot[])[] {
+  const seen = new Set<string>();
+  const keyOf = ({ service, slot }: ServiceSlot): string => `${service.id}.${slot}`;
+  return deployedServices(view)
+    .filter(({ spec }) => belongsTo(spec, stack) && spec.task.container.mounts.some((m) => affectsPlacement(spec, m)))
+    .flatMap((service) => slotsOf(view, service))
+    .flatMap((first) => {
+      if (seen.has(keyOf(first))) return [];
+      const group = linkedSlots(view, first);
+      for (const each of group) seen.add(keyOf(each));
+      return [group];
+    });
+}
+
+export function hasFailover(group: readonly ServiceSlot[]): boolean {
+  return group.some(
+    ({ service: { spec } }) => spec.failover !== undefined && spec.task.container.mounts.some(failsOver),
+  );
+}
+
+/** Unless it is a dry run, only the groups that the deploy forms or changes get a note. */
+export function sharedNodeNotes(draft: Draft, { isDryRun }: { readonly isDryRun: boolean }): readonly WarningText[] {
+  const notesIn = (view: ReadTx): readonly WarningText[] =>
+    groupsOf({ stack: draft.stack, view }).flatMap((group) => {
+      const running = group.filter((each) => !isJob(each.service.spec) && needsTask(view, each));
+      if (running.length < 2) return [];
+      const names = [...Map.groupBy(running, ({ service }) => service.spec.name)]
+        .map(([name, { length }]) => (length === 1 ? name : `${name} (${length} replicas)`))
+        .sort();
+      const why = hasFailover(group)
+        ? "and fail over together"
+        : "because of their volumes, so they all stop if it is lost";
+      return asWarning("shared-node", `the tasks of ${shortList(names, LISTED_MAX)} share one node, ${why}`);
+    });
+  const notes = notesIn(draft.view);
+  const known = isDryRun || notes.length === 0 ? [] : notesIn(draft.real);
+  return [...new Set(notes)].filter((note) => !known.includes(note));
+}
+
+/** The copies with data that the slots are bound to. */
+export function homesOf(view: ReadTx, slots: readonly ServiceSlot[]): readonly NormalizedVolumeCopy[] {
+  const homes = slots
+    .flatMap(({ service, slot }) => requirementsOf(view, service, nextTaskOf(service, slot)))
+    .flatMap(({ copies }) => (copies.length === 1 ? copies : []))
+    .filter((copy) => mayHaveData(view, copy) && !copy.shared);
+  return [...new Map(homes.map((copy) => [copy.id, copy])).values()];
+}
+
+export function namesOf(slots: readonly ServiceSlot[]): string {
+  return shortList([...new Set(slots.map(({ service }) => service.spec.name))].sort(), NAMED_MAX);
+}
+
 function suits(node: NormalizedNode, { service }: ServiceSlot): boolean {
   return meetsPlacement(node, service.spec.task.placement);
 }
 
 function reject(slots: readonly ServiceSlot[], problem: string): never {
-  const names = shortList([...new Set(slots.map(({ service }) => service.spec.name))].sort(), NAMED_MAX);
+  const names = namesOf(slots);
   if (slots.some(({ service }) => service.spec.task.placement.beside !== undefined))
     throw preconditionError(
       `docker.sock, host paths or network_mode: host keep the tasks of ${names} on one node, but ${problem}; to let them run apart, add --ignore ${SAME_NODE}`,
@@ -57,7 +117,7 @@ function reject(slots: readonly ServiceSlot[], problem: string): never {
 }
 
 /** Says why the node could not run all the slots even without its other tasks. */
-function whyFull(node: NormalizedNode, slots: readonly ServiceSlot[]): string | undefined {
+export function whyFull(node: NormalizedNode, slots: readonly ServiceSlot[]): string | undefined {
   const load = new NodeLoad(node, []);
   for (const slot of slots) {
     const task = { ...plannedTask(slot, node.id), ports: slot.service.spec.endpoint.ports };
@@ -70,10 +130,7 @@ function whyFull(node: NormalizedNode, slots: readonly ServiceSlot[]): string | 
 }
 
 function whyApart(view: ReadTx, group: readonly ServiceSlot[], nodes: readonly NormalizedNode[]): string | undefined {
-  const homes = group
-    .flatMap(({ service, slot }) => requirementsOf(view, service, nextTaskOf(service, slot)))
-    .flatMap(({ copies }) => (copies.length === 1 ? copies : []))
-    .filter((copy) => mayHaveData(view, copy) && !copy.shared);
+  const homes = homesOf(view, group);
   const stays = homes.find(({ nodeId }) => nodes.some(({ id }) => id === nodeId));
   const apart = homes.find(({ nodeId }) => nodeId !== stays?.nodeId);
   if (stays === undefined || apart === undefined) return undefined;

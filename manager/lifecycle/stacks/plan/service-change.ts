@@ -40,8 +40,9 @@ export interface ServiceChange extends OrderedService {
 export function changeOf(draft: Draft, requested: OrderedService): ServiceChange {
   const { view, stack } = draft;
   const before = liveServiceNamed(view, requested.spec.name);
-  // Only stack files set a scrub, so one that they lack is removed rather than kept.
-  const declared = { ...requested.spec, scrub: requested.spec.scrub ?? { command: [], timeoutMs: 0 } };
+  // Only stack files have these settings, so one that they lack is removed rather than kept.
+  const { failover = { maxLossMs: 0 }, scrub = { command: [], timeoutMs: 0 } } = requested.spec;
+  const declared = { ...requested.spec, failover, scrub };
   const written = {
     ...requested,
     spec: withExplicitSharing(labelled(withRequiredUserns(draft, declared, before?.spec), stack)),

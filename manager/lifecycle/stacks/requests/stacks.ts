@@ -9,6 +9,7 @@ import {
   type DeployStackResponse,
   type Deployment,
   type StackRequest,
+  type StackSpec,
   PlannedStep,
 } from "../../../../proto/gen/stacks.ts";
 import { newId } from "../../../../proto/model/ids.ts";
@@ -73,6 +74,10 @@ import { removerOf } from "../../services/trash/copies.ts";
 import { copyForStackRemoval } from "../../services/trash/stack.ts";
 import { acceptRestore, checkRestore, checkTrash } from "../trash/deploy.ts";
 import { trashVariables } from "../trash/variables.ts";
+import type { GatheringMove } from "../../../../proto/gen/stack-failover.ts";
+import { withFailover } from "../failover/options.ts";
+import { planFailover } from "../failover/plan.ts";
+import { sharedNodeNotes } from "../plan/groups.ts";
 
 export interface StackDeps extends ServiceDeps, NodeQueryDeps, FillDeps {
   readonly operations: Operations;
@@ -118,13 +123,18 @@ export async function* deployStack(
     clock: deps.clock,
     signal: context.signal,
   });
-  const specs = sent.services.map(({ spec }) => labelled(normalizeServiceSpec(spec), sent.name));
-  const deploy = { ...info, options, specs };
+  const specsOf = ({ services }: StackSpec) =>
+    services.map(({ spec }) => labelled(normalizeServiceSpec(spec), sent.name));
+  const deploy = { ...info, options, specs: specsOf(sent) };
   const hadExpiry = expiryOf(real, sent.name) !== undefined;
   const expiry = plannedExpiry(real, deploy, deps.clock.now());
-  const stack = expiry === undefined ? sent : withPreviewNames(real, sent);
+  const isPreview = (expiry?.sinceMs ?? 0) > 0;
+  const completed = withFailover(draft, sent, { isPreview });
+  const specs = specsOf(completed);
+  const stack = expiry === undefined ? completed : withPreviewNames(real, completed);
+  let gathering: readonly GatheringMove[] = [];
   const checkOthers = (view: ReadTx): void => {
-    checkTrash(view, { ...remover, draft, isPreview: (expiry?.sinceMs ?? 0) > 0 });
+    checkTrash(view, { ...remover, draft, isPreview });
     if (options.isTakeover !== true || expiry !== undefined)
       checkDeployOwnership(view, draft, { isPreview: expiry !== undefined });
     if (options.isTakeover !== true)
@@ -153,9 +163,17 @@ export async function* deployStack(
     // A deployer may use no volume plugin, and should get that error from `admitStack` instead of one about a missing
     // driver.
     if (deps.admitStack === undefined) await checkVolumeDrivers(deps, draft, context.signal);
-    if (options.dataFrom === undefined) return;
-    // A deployer's plan is checked first, because the errors of the next step tell which volumes exist.
+    draft.warnings.push(...sharedNodeNotes(draft, { isDryRun: dryRun }));
+    if (options.dataFrom === undefined && specs.every(({ failover }) => failover === undefined)) return;
+    // A deployer's plan is checked first, because the next steps tell which volumes exist.
     deps.admitStack?.(real, draft);
+    gathering = await planFailover(deps, draft, {
+      isShown: !listsObstacles,
+      isDryRun: dryRun,
+      replacesData: (options.dataFrom ?? options.redeploy?.data) !== undefined,
+      signal: context.signal,
+    });
+    if (options.dataFrom === undefined) return;
     draft.fill = await planFill(deps, draft, { ...options.dataFrom, specs, signal: context.signal });
   };
   let changes: readonly WarningText[] = [];
@@ -214,7 +232,7 @@ export async function* deployStack(
         });
         const hasDefaultTimeout = options.timeoutMs === 0 ? true : undefined;
         return {
-          deployment: { ...deployment, timeoutMs, hasDefaultTimeout, rewind, fill: draft.fill },
+          deployment: { ...deployment, timeoutMs, hasDefaultTimeout, rewind, fill: draft.fill, gathering },
           steps: draft.steps,
         };
       },

@@ -21,6 +21,7 @@ import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { committedChanges } from "../../../mechanisms/calls/changes.ts";
 import { deploymentOf, stepsOf } from "../deployments.ts";
 import { dataAdvice } from "../data/advice.ts";
+import { protectionOf } from "../failover/status.ts";
 
 const WARNINGS_MAX = 100;
 
@@ -70,9 +71,12 @@ function* messages(
     pauseInterrupted: undefined,
     backups: undefined,
   }));
-  for (const steps of batchesOf(brief, DeploymentStep)) yield { steps, deployment: undefined, warnings: [] };
-  if (deployment !== undefined)
-    yield { steps: [], deployment, warnings: [...undoneSchedules(view, deployment), ...dataAdvice(view, deployment)] };
+  for (const steps of batchesOf(brief, DeploymentStep))
+    yield { steps, deployment: undefined, warnings: [], protection: [] };
+  if (deployment === undefined) return;
+  const warnings = [...undoneSchedules(view, deployment), ...dataAdvice(view, deployment)];
+  const protection = deployment.state === DeploymentState.COMPLETE ? protectionOf(view, deployment.stack) : [];
+  yield { steps: [], deployment, warnings, protection };
 }
 
 /** Warns of the backup schedules that the rollback of a deployment ends. */

@@ -27,6 +27,7 @@ import { replaceOutdated } from "./rewind-tasks.ts";
 import { RewindPhase } from "../../../../proto/model/service/release-data.ts";
 import { latestRewind } from "../../../mechanisms/volumes/release-holds.ts";
 import { completeRestore } from "../trash/history.ts";
+import { awaitsGathering } from "../failover/gather.ts";
 
 /** Poll interval without task or service events, to notice timeouts and down nodes. */
 const POLL_MS = 250;
@@ -109,7 +110,7 @@ function advance(turn: Turn, reach: ReachCheck): UnixMs | null {
   const { deployment, now } = turn;
   const { rewind } = deployment;
   if (deployment.state !== DeploymentState.DEPLOYING) reach.forget(deployment.id);
-  if (awaitsFill(turn)) return now + POLL_MS;
+  if (awaitsGathering(turn) || awaitsFill(turn)) return now + POLL_MS;
   if (hasEnded(deployment)) return clearUp(turn);
   if (deployment.state === DeploymentState.STORING) return turn.isOverdue ? forget(turn) : deployment.deadlineAtMs;
   if (postponeDeadline(turn)) return now + POLL_MS;

@@ -57,6 +57,7 @@ const FAILOVER = { size: "1G", replicas: "2", "failover-max-loss": "5m" };
 const REQUESTS: Record<string, Call[]> = {
   "--allow-metadata": container({ allowMetadata: true }),
   "--anonymous-volumes": service({ anonymousVolumes: "keep" }),
+  "x-tsswarm.failover": service({ failover: { maxLossMs: 30_000 } }),
   "x-tsswarm.scrub": service({ scrub: { command: ["true"] } }),
   "--data-from": [["deployStack", { options: { dataFrom: { stack: "production" } } }]],
   "service run --at": [["runService", { earlier: {} }]],
