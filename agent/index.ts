@@ -44,6 +44,7 @@ export { parseNewTag } from "./image/store/naming.ts";
 export { Transfers } from "./image/transfer/transfers.ts";
 export { createVolumeHandlers, volumeMessage } from "./volume/handlers.ts";
 export { VolumeReporter } from "./volume/reporter.ts";
+export type { VolumeLeases } from "./volume/lease/leases.ts";
 export type { VolumeJobs } from "./volume/jobs/jobs.ts";
 export { LocalVolumes } from "./volume/local.ts";
 export type { NatTraversal } from "./network/nat/traversal.ts";

@@ -289,8 +289,8 @@ const LAYERS: readonly Layer[] = [
     forbidden: [CLOCK, RANDOM],
   },
   {
-    name: "agent/open and agent/dns-stand-in.ts",
-    files: /^agent\/(open\/|dns-stand-in\.ts$)/,
+    name: "agent/open and the entry points",
+    files: /^agent\/(open\/|(dns-stand-in|lease-keeper)\.ts$)/,
     may: /^(agent\/|native\/index\.ts$|proto\/)/,
     packages: /^node:/,
     forbidden: [CLOCK, RANDOM],

@@ -11,7 +11,7 @@ import { type SourceFile, codeOnly, projectFiles, readSources } from "./support/
  * imported by a test does not count.
  */
 const PROGRAMS =
-  /^(deploy\/dashboard\/web\/(main\.tsx|assets\.d\.ts)|deploy\/(cli\/(start|main)|dashboard\/team\/main|packaging\/(command|daemon|dashboard|scan)|client\/index|daemon\/main|packaging\/(client\/(main|stand-ins)|demo\/main|demo-image\/build|haproxy\/main|package\/main))\.ts|(native|agent\/builder)\/[a-z-]+\/[a-z-]+-worker\.ts|agent\/dns-stand-in\.ts|manager\/raft\/index\.ts)$/;
+  /^(deploy\/dashboard\/web\/(main\.tsx|assets\.d\.ts)|deploy\/(cli\/(start|main)|dashboard\/team\/main|packaging\/(command|daemon|dashboard|scan)|client\/index|daemon\/main|packaging\/(client\/(main|stand-ins)|demo\/main|demo-image\/build|haproxy\/main|package\/main))\.ts|(native|agent\/builder)\/[a-z-]+\/[a-z-]+-worker\.ts|agent\/(dns-stand-in|lease-keeper)\.ts|manager\/raft\/index\.ts)$/;
 const TESTS =
   /^test\/(.*\.test\.ts|run\.ts|bench\/.*\.ts|mutants\/(run|simulated|reword\/(main|lenient))\.ts|releases\/(make|proto-image)\.ts|dashboard\/screenshot\.ts|(sim|fuzz)\/main\.ts|volumes\/support\/killed-node\.ts|security\/support\/call-with-identity\.ts)$/;
 

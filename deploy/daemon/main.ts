@@ -121,7 +121,7 @@ async function serve(options: DaemonOptions, settings: object): Promise<void> {
   if (api === undefined) await node.shutDown().finally(stop);
   else await serveApis({ ...context, api, components, node, supervisor }, stopping.signal);
   // After a shutdown, an armed lease lets the standby take over.
-  if (!node.isShuttingDown) await components.volumeLeases.disarmAll("the home's daemon is stopping");
+  if (!node.isShuttingDown) await components.volumeLeases.stop();
   await node.close();
   await components.clusterNetworks.save();
   await components.router

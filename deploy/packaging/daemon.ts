@@ -72,6 +72,7 @@ export async function bundleDaemon(common: BuildOptions): Promise<void> {
     entryPoints: {
       tsswarmd: "deploy/daemon/main.ts",
       "dns-stand-in": "agent/dns-stand-in.ts",
+      "lease-keeper": "agent/lease-keeper.ts",
       "copy-worker": "agent/builder/copy/copy-worker.ts",
       "files-worker": "native/files/files-worker.ts",
       "layer-worker": "native/tar/layer-worker.ts",

@@ -2,7 +2,7 @@
 // own cgroup does not undo that, and a container that is created meanwhile starts frozen. It uses the v2 freezer, also on
 // hybrid hosts, because SIGKILL then works without a thaw.
 
-import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Clock } from "../../proto/base/clock.ts";
 import { preconditionError } from "../../proto/base/errors.ts";
@@ -46,7 +46,11 @@ export class Fence {
   }
 
   get isExpired(): boolean {
-    return !(bootTimeMs() < Number(readControl(this.#options.dir, DEADLINE)));
+    return !(bootTimeMs() < Number(readControl(this.#options.dir, DEADLINE)?.split("\n")[0]));
+  }
+
+  get hasDeadline(): boolean {
+    return existsSync(this.#file);
   }
 
   /** The containers inside it, with one process of each that has any. */
@@ -62,9 +66,12 @@ export class Fence {
 
   /** Takes a reading of `bootTimeMs`. It is synchronous, because a busy disk can occupy every thread of the pool. */
   setDeadline(ms: number): void {
-    mkdirSync(this.#options.dir, { recursive: true, mode: 0o700 });
-    writeFileSync(`${this.#file}.tmp`, `${Math.floor(ms)}\n`);
-    renameSync(`${this.#file}.tmp`, this.#file);
+    this.#replace((temporary) => writeFileSync(temporary, `${Math.floor(ms)}\n`));
+  }
+
+  /** Takes the deadline from the first line of a file that another process replaces, until the next `setDeadline`. */
+  follow(path: string): void {
+    this.#replace((temporary) => symlinkSync(path, temporary));
   }
 
   /** Starts the guard if it is not running, and stands in for one that is late. Calls must not overlap with `lift`. */
@@ -91,5 +98,13 @@ export class Fence {
     if (v2Dir !== undefined) writeControl(v2Dir, FREEZE, "0");
     rmSync(dir, { recursive: true, force: true });
     await removeEmptyFence(cgroups, path, signal);
+  }
+
+  #replace(create: (temporary: string) => void): void {
+    const temporary = `${this.#file}.tmp`;
+    mkdirSync(this.#options.dir, { recursive: true, mode: 0o700 });
+    rmSync(temporary, { force: true });
+    create(temporary);
+    renameSync(temporary, this.#file);
   }
 }

@@ -41,6 +41,8 @@ interface ErrorReasons {
   "network-attached": never;
   /** A container's program cannot be executed. `errno` is a name such as ENOENT. */
   "exec-failed": "errno";
+  /** The leader no longer has the lease that a volume's home wants to arm. */
+  "lease-ended": never;
   /** A scrub has left a staged copy half done, so it needs a fresh one. */
   "scrub-interrupted": never;
   /** A warning: the requested period starts before the stored events. */

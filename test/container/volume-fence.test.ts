@@ -60,23 +60,22 @@ test("the writer of a replaced copy is killed without a thaw, and cannot be unfe
   Object.assign(node.leader, { isReachable: true, replaced: true });
   const disarmed = node.leases.disarmAll("the lease has run out");
   assert.equal((await container.wait("not-running", NEVER)).exitCode, 137);
-  assert.throws(() => node.leases.unfence({ name: "data", force: true }), /not the home of volume data/);
+  await assert.rejects(node.leases.unfence({ name: "data", force: true }), /not the home of volume data/);
   await node.volumes.copies.retire("data", { lineage: "l", epoch: 2, diverged: true }, NEVER);
   await disarmed;
   assert.deepEqual([node.size(), node.guardDir(), node.fences()], [size, "", []]);
 });
 
 test("after a reboot, a writer waits for the leader or for an operator", async (t) => {
-  const node = await leasedVolume(t);
-  await node.reboot();
+  const node = await leasedVolume(t, { isRebooted: true });
   const writing = node.write();
   await node.until(() => node.volumes.writersOf("data").length > 0);
   await node.untilFrozen();
-  assert.throws(() => node.leases.unfence({ name: "data", force: false }), /node w2.* then add --force/);
+  await assert.rejects(node.leases.unfence({ name: "data", force: false }), /node w2.* then add --force/);
   assert.equal(node.size(), 0);
-  node.leases.unfence({ name: "data", force: true });
+  await node.leases.unfence({ name: "data", force: true });
   await writing;
-  assert.throws(() => node.leases.unfence({ name: "data", force: true }), /is not frozen/);
+  await assert.rejects(node.leases.unfence({ name: "data", force: true }), /is not frozen/);
 });
 
 test("a writer outside the fence prevents arming or disarms the lease, and a reader does neither", async (t) => {
@@ -84,7 +83,7 @@ test("a writer outside the fence prevents arming or disarms the lease, and a rea
   await node.run("exec sleep 600", { container: { mounts: [{ ...DATA, readOnly: true }] } });
   const early = await node.write();
   node.grant();
-  assert.match(node.leases.holderOf("data").renewal().problem, /the guard cannot freeze/);
+  assert.match(node.holder().renewal().problem, /the guard cannot freeze/);
   await early.stop({});
   await node.arm();
   node.leader.isReachable = true;

@@ -55,7 +55,8 @@ const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler
   sizedCopy: async ({ volumes }) => (await import("../btrfs/jobs.ts")).copyHandler(await volumes.sized()),
   replicate: async ({ leases, volumes }) =>
     (await import("../btrfs/jobs.ts")).replicateHandler(await volumes.sized(), leases.grantor),
-  lease: async ({ clock, leases }) => (await import("../lease/job.ts")).leaseHandler(leases, clock),
+  lease: async ({ leases }) => (await leases.load()).handlers.lease,
+  expireLease: async ({ leases }) => (await leases.load()).handlers.expireLease,
   snapshot: async (deps) => (await import("../btrfs/history/release-job.ts")).snapshotHandler(deps),
   convert: async (deps) => (await import("../convert.ts")).convertHandler(deps),
   resize: async ({ volumes }) => (await import("../btrfs/jobs.ts")).resizeHandler(await volumes.sized()),

@@ -1,10 +1,12 @@
-// The standby's side of volumes' leases. It returns the home's clock readings, and never interprets them.
+// The standby's side of volumes' leases. It grants those that are not short, by returning the home's clock readings.
 // Invariant: a replica is promoted only after all its grants have expired, and a grant needs a transfer that succeeded
 // since its job started. So a promoted copy grants nothing, even if a deposed leader sends the job again.
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
+import type { LeasedVolume } from "../../../proto/gen/volume-jobs.ts";
 import { EXPIRY_WAIT_MS, type Grant } from "../../../proto/model/volume/lease.ts";
+import type { StandbyOrders } from "./keeper/standby-orders.ts";
 import type { Renewal } from "./types.ts";
 
 interface Granting {
@@ -15,6 +17,8 @@ interface Granting {
 }
 
 export class LeaseGrantor {
+  /** Set before the first short lease is granted, and at once if an earlier daemon granted one. */
+  short: Pick<StandbyOrders, "beginTransfer" | "untilExpired"> | undefined;
   readonly #clock: Clock;
   /** An earlier daemon may have granted until then. */
   readonly #startedMs: number;
@@ -29,7 +33,16 @@ export class LeaseGrantor {
   }
 
   /** Returns the function that answers the renewals of one run of a lease job, until the signal aborts. */
-  open(volume: string, epoch: number, signal: AbortSignal): (renewal: Renewal) => Grant | undefined {
+  open(volumes: readonly LeasedVolume[], signal: AbortSignal): (renewal: Renewal) => Grant | undefined {
+    const answers = volumes.map((each) => this.#open(each, signal));
+    return (renewal) => {
+      const grants = answers.map((answer) => answer(renewal));
+      if (!grants.every((grant) => grant !== undefined)) return undefined;
+      return grants.reduce((oldest, grant) => (grant.snapshotMs < oldest.snapshotMs ? grant : oldest));
+    };
+  }
+
+  #open({ epoch, name: volume }: LeasedVolume, signal: AbortSignal): (renewal: Renewal) => Grant | undefined {
     const granting: Granting = { epoch };
     const isOpen = (): boolean => this.#granting.get(volume) === granting;
     this.#granting.set(volume, granting);
@@ -41,7 +54,7 @@ export class LeaseGrantor {
       if (!isOpen()) return undefined;
       granting.latest = renewal;
       if (granting.snapshot?.clockId !== clockId) {
-        this.#resting.get(volume)?.raise();
+        this.wake(volume);
         return undefined;
       }
       this.#grantedMs.set(volume, this.#clock.monotonicMs());
@@ -53,7 +66,9 @@ export class LeaseGrantor {
   async transfer(volume: string, epoch: number, pull: () => Promise<unknown>): Promise<void> {
     const granting = this.#granting.get(volume);
     const before = granting?.latest;
+    const done = this.short?.beginTransfer(volume, epoch);
     await pull();
+    done?.();
     if (granting?.epoch === epoch) granting.snapshot = before;
   }
 
@@ -64,9 +79,21 @@ export class LeaseGrantor {
     await due.waitAtMost(this.#clock, ms, signal).finally(() => this.#resting.delete(volume));
   }
 
+  /** Ends a rest. */
+  wake(volume: string): void {
+    this.#resting.get(volume)?.raise();
+  }
+
+  /** The home holds one lease at a time. So once a short one has expired, those of an earlier daemon are void. */
+  forgetEarlierDaemon(volume: string): void {
+    if (!this.#grantedMs.has(volume)) this.#grantedMs.set(volume, -Infinity);
+  }
+
   /** Stops granting, and resolves when the home can no longer write. */
   async untilExpired(volume: string, signal: AbortSignal): Promise<void> {
     for (;;) {
+      this.#granting.delete(volume);
+      await this.short?.untilExpired(volume, signal);
       this.#granting.delete(volume);
       const leftMs = (this.#grantedMs.get(volume) ?? this.#startedMs) + EXPIRY_WAIT_MS - this.#clock.monotonicMs();
       if (leftMs <= 0) return;

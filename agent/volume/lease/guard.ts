@@ -7,20 +7,16 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { retry } from "../../../proto/base/retry.ts";
-import type { Guard } from "./types.ts";
+import type { Guard, SetRefusing } from "./types.ts";
 
 const CHECK_MS = 500;
 const CONTAINERS_MAX = 256;
 
-/** Resolves with false if it does not apply to the container, or not yet. */
-export type SetRefusing = (
-  container: { readonly id: string; readonly pid: number },
-  refuses: boolean,
-) => Promise<boolean>;
-
 interface GuardDeps {
   readonly volume: string;
   readonly fence: Fence;
+  /** The file in which the keeper stores a lease's deadline. */
+  readonly termPath: (leaseId: string) => string;
   readonly setRefusing: SetRefusing;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -40,6 +36,14 @@ export class FenceGuard implements Guard {
 
   setDeadline(bootMs: number): void {
     this.#deps.fence.setDeadline(bootMs);
+  }
+
+  follow(leaseId: string): void {
+    this.#deps.fence.follow(this.#deps.termPath(leaseId));
+  }
+
+  get hasDeadline(): boolean {
+    return this.#deps.fence.hasDeadline;
   }
 
   async start(): Promise<void> {
@@ -84,4 +88,24 @@ export class FenceGuard implements Guard {
       if (pid !== undefined && this.#refusing.get(id) !== isExpired && (await setRefusing({ id, pid }, isExpired)))
         this.#refusing.set(id, isExpired);
   }
+}
+
+/** Holds the fences of a group's volumes to one deadline. */
+export function groupGuard(guards: readonly Guard[]): Guard {
+  // A retry must not overlap with a call that is still running, so a failure waits for the others.
+  const all = async (call: (guard: Guard) => Promise<void>): Promise<void> => {
+    const calls = guards.map(call);
+    await Promise.allSettled(calls);
+    await Promise.all(calls);
+  };
+  return {
+    setDeadline: (bootMs) => guards.forEach((guard) => guard.setDeadline(bootMs)),
+    follow: (leaseId) => guards.forEach((guard) => guard.follow(leaseId)),
+    get hasDeadline() {
+      return guards.every((guard) => guard.hasDeadline);
+    },
+    start: () => all((guard) => guard.start()),
+    kill: () => guards.forEach((guard) => guard.kill()),
+    lift: (signal) => all((guard) => guard.lift(signal)),
+  };
 }

@@ -1,4 +1,4 @@
-// The lease job: the standby connects to the home, which sends a renewal every few seconds and gets a grant for it. The
+// The job of a lease that is not short: the standby connects to the home, which sends a renewal every few seconds and gets a grant for it. The
 // job has its own connection, so that a transfer cannot delay it.
 
 import { withDeadline } from "../../../proto/base/abort.ts";
@@ -6,11 +6,13 @@ import { assert } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { errorText, invalid } from "../../../proto/base/errors.ts";
 import { retry } from "../../../proto/base/retry.ts";
+import type { LeaseWork, LeasedVolume, VolumeJob } from "../../../proto/gen/volume-jobs.ts";
 import { RENEW_MS } from "../../../proto/model/volume/lease.ts";
 import { Wire } from "../btrfs/wire.ts";
 import type { JobHandler } from "../types.ts";
 import type { LeaseGrantor } from "./grantor.ts";
 import type { LeaseHolder } from "./holder.ts";
+import type { Lease } from "./types.ts";
 
 /** A new connection recovers from an outage sooner than TCP's backoff would. */
 const SILENCE_MS_MAX = 4 * RENEW_MS;
@@ -21,11 +23,20 @@ interface Sides {
   holderOf(volume: string): LeaseHolder;
 }
 
-export function leaseHandler(sides: Sides, clock: Clock): JobHandler {
+export function leaseIn({ id, nodeId, volume }: VolumeJob, { isShort = false, maxLossMs, others }: LeaseWork): Lease {
+  return { id, volume, others: others.map(({ name }) => name), standbyNodeId: nodeId, maxLossMs, isShort };
+}
+
+export function leasedVolumesIn({ volume }: VolumeJob, { epoch, others }: LeaseWork): readonly LeasedVolume[] {
+  return [{ name: volume, epoch }, ...others];
+}
+
+export function leaseHandler(sides: Sides, clock: Clock): Required<JobHandler> {
   return {
-    run: ({ connect, job: { volume, work }, progress, signal }) => {
+    run: ({ connect, job, progress, signal }) => {
+      const { work } = job;
       assert(work?.$case === "lease", "the job is a lease");
-      const answer = sides.grantor.open(volume, work.value.epoch, signal);
+      const answer = sides.grantor.open(leasedVolumesIn(job, work.value), signal);
       const deadline = { clock, ms: SILENCE_MS_MAX, what: "waiting for the home", parent: signal };
       const grantOver = async (wire: Wire): Promise<never> => {
         for (;;) {
@@ -43,9 +54,10 @@ export function leaseHandler(sides: Sides, clock: Clock): JobHandler {
         return grantOver(new Wire(pipe, clock)).finally(() => pipe.destroy());
       });
     },
-    serve: async ({ id, nodeId, volume, work }, pipe, signal) => {
+    serve: async (job, pipe, signal) => {
+      const { volume, work } = job;
       assert(work?.$case === "lease", "the job is a lease");
-      const lease = { id, volume, standbyNodeId: nodeId, maxLossMs: work.value.maxLossMs };
+      const lease = leaseIn(job, work.value);
       const wire = new Wire(pipe, clock);
       for (;;) {
         await wire.send(sides.holderOf(volume).renewal(), signal);

@@ -14,6 +14,7 @@ type Calls = Pick<Client<typeof DispatcherService>, "armVolumeLease" | "disarmVo
 interface Session {
   readonly client: Calls;
   readonly sessionId: string;
+  readonly signal: AbortSignal;
 }
 
 export class SessionLeader implements LeaseLeader {
@@ -24,32 +25,42 @@ export class SessionLeader implements LeaseLeader {
     this.#isMember = isMember;
   }
 
+  get isConnected(): boolean {
+    return this.#session !== undefined;
+  }
+
   /** Uses this session until the signal aborts. */
   async run(client: Calls, sessionId: string, signal: AbortSignal): Promise<void> {
-    this.#session = { client, sessionId };
+    this.#session = { client, sessionId, signal };
     await aborted(signal);
     this.#session = undefined;
   }
 
   async arm(lease: Lease, signal: AbortSignal): Promise<unknown> {
-    const { client, request } = this.#prepare({ ...lease, planned: false, reason: "" });
-    return client.armVolumeLease(request, { signal, timeoutMs: REPLY_MS_MAX });
+    const { client, options, request } = this.#prepare({ ...lease, planned: false, reason: "" }, signal);
+    return client.armVolumeLease(request, options);
   }
 
   /** A node that has left its cluster has no tasks, and its volumes are its own. */
   async disarm(lease: Lease & LeaseEnd, signal: AbortSignal): Promise<DisarmVolumeLeaseResponse> {
     if (!this.#isMember()) return { replaced: false };
-    const { client, request } = this.#prepare(lease);
-    return client.disarmVolumeLease(request, { signal, timeoutMs: REPLY_MS_MAX });
+    const { client, options, request } = this.#prepare(lease, signal);
+    return client.disarmVolumeLease(request, options);
   }
 
-  #prepare(lease: Lease & LeaseEnd): {
+  /** A call ends with its session, so that a dead leader does not use up the time for asking the next one. */
+  #prepare(
+    lease: Lease & LeaseEnd,
+    signal: AbortSignal,
+  ): {
     readonly client: Calls;
+    readonly options: { readonly signal: AbortSignal; readonly timeoutMs: number };
     readonly request: VolumeLeaseRequest;
   } {
     if (this.#session === undefined) throw unavailable("the home is not connected to a leader");
     const { client, sessionId } = this.#session;
     const { id: leaseId, planned, reason, standbyNodeId, volume } = lease;
-    return { client, request: { sessionId, volume, leaseId, standbyNodeId, planned, reason } };
+    const options = { signal: AbortSignal.any([signal, this.#session.signal]), timeoutMs: REPLY_MS_MAX };
+    return { client, options, request: { sessionId, volume, leaseId, standbyNodeId, planned, reason } };
   }
 }

@@ -1,4 +1,4 @@
-// Stores the leases that the leader may have as armed, one file for each volume.
+// Stores the leases that the leader may have as armed, one file for each, named after its first volume.
 
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";

@@ -1,14 +1,44 @@
 // What the two sides of a volume's lease exchange, and what the home needs from its node.
 
+import type { Clock } from "../../../proto/base/clock.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import type { Random } from "../../../proto/base/random.ts";
 import type { DisarmVolumeLeaseResponse, VolumeLeaseRequest } from "../../../proto/gen/volume-jobs.ts";
 import type { Grant } from "../../../proto/model/volume/lease.ts";
+import type { LocalVolumes } from "../local.ts";
+
+/** Resolves with false if it does not apply to the container, or not yet. */
+export type SetRefusing = (
+  container: { readonly id: string; readonly pid: number },
+  refuses: boolean,
+) => Promise<boolean>;
+
+export interface LeasesOptions {
+  readonly volumes: Pick<LocalVolumes, "get" | "named" | "writersOf">;
+  readonly setRefusing: SetRefusing;
+  readonly isMember: () => boolean;
+  readonly stateDir: string;
+  readonly runDir: string;
+  readonly cgroupParent: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
 
 export interface Lease {
   /** The ID of its job. */
   readonly id: string;
   readonly volume: string;
+  /** The other volumes of its group. */
+  readonly others?: readonly string[];
   readonly standbyNodeId: string;
   readonly maxLossMs: number;
+  /** The keepers renew it. */
+  readonly isShort?: boolean;
+}
+
+export function volumesOf({ others = [], volume }: Lease): readonly string[] {
+  return [volume, ...others];
 }
 
 /** Why the home disarms a lease. */
@@ -20,9 +50,13 @@ export interface Renewal extends Pick<Grant, "clockId" | "sentMs"> {
   readonly problem: string;
 }
 
-/** Freezes a volume's writers while the deadline has passed, from `start` until `lift`. It outlives the daemon. */
+/** Freezes a lease's writers while the deadline has passed, from `start` until `lift`. It outlives the daemon. */
 export interface Guard {
   setDeadline(bootMs: number): void;
+  /** Takes the deadline from the keeper until the next `setDeadline`. */
+  follow(leaseId: string): void;
+  /** Whether a guard of an earlier daemon has one. */
+  readonly hasDeadline: boolean;
   /** Until a deadline is set, an earlier daemon's applies. After a reboot, that one has passed. */
   start(): Promise<void>;
   /** Kills the writers without thawing them. */

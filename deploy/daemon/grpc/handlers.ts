@@ -63,7 +63,7 @@ export function localHandlers(
   return {
     ...node.imageHandlers,
     ...node.volumeHandlers,
-    unfenceVolume: (request) => Promise.try(() => volumeLeases.unfence(request)).then(() => ({})),
+    unfenceVolume: (request) => volumeLeases.unfence(request).then(() => ({})),
     ...recoveryHandlers(repositories, images),
     diskUsage: (_request, { signal }) => node.diskUsage(signal),
     version: () => Promise.resolve(versionResponse()),

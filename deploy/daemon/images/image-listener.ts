@@ -2,7 +2,7 @@
 // next one will do unless --image-port is set. While no port is free, the rest of the node works and the listener retries.
 // Across NAT, the same calls take the tunnel.
 
-import type { ImagePeers, NatTraversal, NodeIdentity, VolumeJobs } from "../../../agent/index.ts";
+import type { ImagePeers, NatTraversal, NodeIdentity, VolumeJobs, VolumeLeases } from "../../../agent/index.ts";
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { Group } from "../../../proto/base/task-group.ts";
 import { BlobsService } from "../../../proto/gen/blobs.ts";
@@ -10,7 +10,7 @@ import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { BULK_BLOBS } from "../../../proto/rpc/bulk-blobs.ts";
 import { createClient } from "../../../proto/rpc/client.ts";
 import { type RpcChannel, tlsChannel } from "../../../proto/rpc/channel.ts";
-import { RpcServer } from "../../../proto/rpc/server.ts";
+import { type RouteConnection, RpcServer } from "../../../proto/rpc/server.ts";
 import { TlsCallers } from "../../../proto/rpc/tls-caller.ts";
 import { peerCredentials, serverCredentials } from "../../../proto/rpc/tls.ts";
 import { VOLUME_PIPE } from "../../../proto/rpc/volume-pipe.ts";
@@ -25,6 +25,7 @@ export interface ImageListenerOptions extends DaemonContext {
   readonly peers: ImagePeers;
   readonly nat: NatTraversal;
   readonly volumeJobs: Pick<VolumeJobs, "handlers" | "join">;
+  readonly leases: Pick<VolumeLeases, "noteAddress" | "route">;
   /** The host:port of the cluster listener. Images are served on the same host. */
   readonly listenAddr: string;
 }
@@ -39,7 +40,7 @@ const PIPE = { "grpc-node.flow_control_window": 2_097_152, "grpc.keepalive_timeo
 
 /** Starts image transfers between nodes, and returns a function that stops them. */
 export async function openImageListener(options: ImageListenerOptions): Promise<() => Promise<void>> {
-  const { clock, identity, listenAddr, logger, nat, options: flags, peers, random, volumeJobs } = options;
+  const { clock, identity, leases, listenAddr, logger, nat, options: flags, peers, random, volumeJobs } = options;
   const { imagePort: port } = flags;
   const dial = (
     peer: { readonly addr: string; readonly nodeId: string },
@@ -67,6 +68,7 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
     const channel = dial(peer, PIPE);
     const { tunnelPath: path } = channel;
     const to = path === undefined ? splitHostPort(peer.addr, { flag: "address" }) : { path };
+    leases.noteAddress(peer.nodeId, "path" in to ? undefined : to);
     const client = withPipeSocket(createClient(VOLUME_PIPE, channel), { ...peer, to, identity: identity.tls, clock });
     return { client, close: () => channel.close() };
   });
@@ -91,13 +93,14 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
     callers.closeUntrusted();
   });
   const leaveTunnel = nat.serve((fd) => server.listenTlsOn(fd, credentials, sockets.route));
+  const route: RouteConnection = (socket, serve) => leases.route(socket, () => sockets.route(socket, serve));
   const { host } = splitHostPort(listenAddr, { flag: "--listen-addr" });
   // Firewalls that follow the manual allow no port after that of hosts with dockerd.
   const ports = flags.isImagePortSet || port === DEFAULTS.imagePortBesideDocker ? [port] : [port, port + 1];
   let problem = "";
   const listen = async (): Promise<boolean> => {
     const gate = await listenOnFirst(ports, (each) =>
-      server.listenTls(joinHostPort({ host, port: each }), credentials, sockets.route),
+      server.listenTls(joinHostPort({ host, port: each }), credentials, route),
     );
     if (gate.port === 0 && gate.problem === problem) return false;
     ({ problem } = gate);

@@ -81,8 +81,16 @@ export class Membership {
     }
     const membership = new Membership(options, nodeAgent);
     const { listenAddr } = options.addresses;
-    const { nat, peers, volumeJobs } = components;
-    membership.#closeImages = await openImageListener({ ...options, identity, listenAddr, nat, peers, volumeJobs });
+    const { nat, peers, volumeJobs, volumeLeases: leases } = components;
+    membership.#closeImages = await openImageListener({
+      ...options,
+      identity,
+      listenAddr,
+      nat,
+      peers,
+      volumeJobs,
+      leases,
+    });
     membership.#run();
     return membership;
   }

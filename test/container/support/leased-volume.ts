@@ -18,11 +18,12 @@ export const DATA = Mount.create({ type: Mount_Type.VOLUME, source: "data", targ
 const LEASE = { id: "lease", volume: "data", standbyNodeId: "w2", maxLossMs: 60_000 };
 const WRITER = 'trap "echo stopped >> /data/rows; exit" TERM; while echo row >> /data/rows; do sleep 0.01; done';
 
-export async function leasedVolume(t: TestContext) {
+/** With `isRebooted`, it starts as after a power failure with an armed lease of the preceding release. */
+export async function leasedVolume(t: TestContext, { isRebooted = false } = {}) {
   const bed = makeTestBed();
   const { base, cgroupParent } = bed;
   const paths = { stateDir: base, runDir: base, cgroupParent };
-  const leader = { isArmed: false, isReachable: false, replaced: false };
+  const leader = { isArmed: false, isReachable: false, replaced: false, disarms: 0 };
   const refusing = new Set<string>();
   const setRefusing = ({ id }: { id: string }, refuses) =>
     Promise.resolve(refusing[refuses ? "add" : "delete"](id)).then(() => true);
@@ -33,13 +34,17 @@ export async function leasedVolume(t: TestContext) {
   });
   const client = {
     armVolumeLease: () => Promise.resolve((leader.isArmed = true)),
-    disarmVolumeLease: () =>
-      leader.isReachable
+    disarmVolumeLease: () => {
+      leader.disarms += 1;
+      return leader.isReachable
         ? Promise.resolve(Object.assign(leader, { isArmed: false }))
-        : Promise.reject(new Error("cut")),
+        : Promise.reject(new Error("cut"));
+    },
   };
   void leases.leader.run(client, "session", NEVER);
   await node.volumes.create({ name: "data", driver: "", labels: {}, options: {} }, NEVER);
+  if (isRebooted) await leaseRecord({ dir: join(base, "leases"), key: "old" }).save(LEASE);
+  const service = await leases.load();
   t.after(async () => {
     Object.assign(leader, { isReachable: true, replaced: false });
     await leases.disarmAll("the test has ended");
@@ -62,19 +67,22 @@ export async function leasedVolume(t: TestContext) {
       () => String(isDone),
       { boundMs: 15_000 },
     );
+  const holder = () => service.homes.holderOf("data");
   const grant = () => {
-    const renewal = leases.holderOf("data").renewal();
-    leases.holderOf("data").take(LEASE, { ...renewal, snapshotMs: renewal.sentMs });
+    const renewal = holder().renewal();
+    holder().take(LEASE, { ...renewal, snapshotMs: renewal.sentMs });
   };
   const untilWritten = (before = size()) => until(() => size() > before);
   const untilFrozen = () => until(() => events().includes("frozen 1"));
   return {
     ...node,
+    base,
     leader,
     leases,
     refusing,
     fences,
     grant,
+    holder,
     guardDir,
     size,
     until,
@@ -82,13 +90,8 @@ export async function leasedVolume(t: TestContext) {
     untilWritten,
     arm: () => Promise.try(grant).then(() => until(() => leader.isArmed)),
     expire: (text = "1\n") => Promise.try(() => writeFileSync(`${guardDir()}/deadline`, text)).then(untilFrozen),
-    /** Starts as after a power failure with an armed lease. */
-    reboot: () =>
-      leaseRecord({ dir: join(base, "leases"), key: "old" })
-        .save(LEASE)
-        .then(() => leases.open()),
-    write: async (options = {}) => {
-      const container = await node.run(WRITER, { container: { mounts: [DATA] }, options });
+    write: async (options = {}, mounts = [DATA]) => {
+      const container = await node.run(WRITER, { container: { mounts }, options });
       return untilWritten().then(() => container);
     },
     ownCgroup: { cgroupParent: `${cgroupParent}/own` },

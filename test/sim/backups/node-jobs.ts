@@ -49,6 +49,12 @@ export class NodeJobs {
     this.copies.disk.keepStaged(this.#assigned.stagedIds());
   }
 
+  /** For an intercepted job. */
+  update(assigned: AssignedJob, change: Partial<VolumeJobStatus>): void {
+    const status = this.#statuses.get(assigned);
+    if (status !== undefined) this.#statuses.set(assigned, { ...status, ...change });
+  }
+
   kill(): void {
     this.#assigned.clear(new SwarmError("Unavailable", "the daemon was killed"));
   }

@@ -1,8 +1,10 @@
-// One run of a simulated worker's daemon, with the real holder and grantor. It sends the holder's requests to the
+// One run of a simulated worker's daemon, with the real holder, grantor and orders. It sends the holder's requests to the
 // manager of its latest session, even if that is no longer the leader.
 
 import { LeaseGrantor } from "../../../agent/volume/lease/grantor.ts";
 import { type HolderDeps, LeaseHolder } from "../../../agent/volume/lease/holder.ts";
+import { OrderBook } from "../../../agent/volume/lease/keeper/order-book.ts";
+import { StandbyOrders } from "../../../agent/volume/lease/keeper/standby-orders.ts";
 import type { Lease, LeaseEnd } from "../../../agent/volume/lease/types.ts";
 import { unavailable } from "../../../proto/base/errors.ts";
 import type { VolumeLeaseRequest } from "../../../proto/gen/volume-jobs.ts";
@@ -16,11 +18,17 @@ import { MANAGERS } from "./links.ts";
 import type { World } from "./world.ts";
 
 const REPLY_MS_MAX = 5_000;
+/** Less often than a real daemon, to save events. */
+const PUBLISH_MS = 1_000;
 
 export class Daemon {
   readonly process: SimProcess;
   readonly holder: LeaseHolder;
   readonly grantor: LeaseGrantor;
+  readonly book: OrderBook;
+  readonly standby: StandbyOrders;
+  /** Jobs wait for it. */
+  readonly loaded: Promise<void>;
   /** By ID of the lease that it grants. */
   readonly answers: Map<string, ReturnType<LeaseGrantor["open"]>> = new Map();
   connection: Connection | undefined;
@@ -30,17 +38,20 @@ export class Daemon {
   mayShutDown = false;
   readonly #world: World;
 
-  constructor(world: World, host: Host, ports: Pick<HolderDeps, "guard" | "record"> & Pick<Daemon, "process">) {
+  constructor(world: World, host: Host, ports: Pick<HolderDeps, "guardOf" | "record"> & Pick<Daemon, "process">) {
     const { clock } = ports.process;
     this.#world = world;
     this.process = ports.process;
     this.grantor = new LeaseGrantor(clock);
+    const { board } = host.keeper;
     const deps: HolderDeps = {
       ...ports,
       clock,
       clockId: newId(world.fork()),
       bootMs: () => host.bootMs,
-      obstacle: () => this.stopping,
+      obstacle: () => (this.stopping === "daemon" ? "the daemon is stopping" : undefined),
+      hasWriters: () => host.hasWriter,
+      termOf: (id) => board.term(id).read(),
       isWritable: () => host.hasWriter || host.jobs.copies.reports()[0]?.disk?.state === VolumeDisk_State.ACTIVE,
       leader: {
         arm: (lease) => this.#call(lease, (to, request) => to.handlers.armVolumeLease(request, to.context)),
@@ -50,6 +61,14 @@ export class Daemon {
       signal: new AbortController().signal,
     };
     this.holder = new LeaseHolder(deps, host.savedLease);
+    const shared = { board, bootMs: deps.bootMs, clock };
+    const book = (this.book = new OrderBook({ ...shared, homes: () => this.holder.orders(), random: world.fork() }));
+    const hasLeader = (): boolean => this.connection !== undefined && world.links.reachesManagers(host.id);
+    const marks = host.keeper.marks(this.process);
+    this.standby = new StandbyOrders({ ...shared, book, marks, hasLeader, grantor: this.grantor });
+    this.grantor.short = this.standby;
+    this.loaded = this.standby.load();
+    void this.loaded.then(() => this.#keep(host));
   }
 
   /** Throws Unavailable without a timely response, and a rejection at once. The request may then still arrive. */
@@ -66,6 +85,20 @@ export class Daemon {
         .then(resolve, reject)
         .finally(cancel);
     return this.process.receive(promise);
+  }
+
+  async #keep({ keeper }: Host): Promise<void> {
+    const { signal } = new AbortController();
+    while (this.process.isAlive) {
+      if (this.book.isEmpty) keeper.remove();
+      else {
+        this.book.publish();
+        keeper.start();
+      }
+      // A slow disk must not hold up the orders.
+      void this.standby.sweep();
+      await this.process.clock.sleep(PUBLISH_MS, signal);
+    }
   }
 
   async #call<T>(

@@ -1,16 +1,16 @@
-// A simulated worker's host, with what outlives its daemon: the boot clock, the guard and the lease on disk.
+// A simulated worker's host, with what outlives its daemon: the boot clock, the guard, the keeper and the lease on disk.
 
 import type { Guard, Lease, LeaseRecord } from "../../../agent/volume/lease/types.ts";
 import { defined } from "../../../proto/base/assert.ts";
+import { GUARD_DELAY_MS, SHORT } from "../../../proto/model/volume/lease.ts";
 import type { NodeJobs } from "../backups/node-jobs.ts";
 import { SimProcess } from "../process.ts";
 import { Daemon } from "./daemon.ts";
 import { runJob } from "./jobs.ts";
+import { HostKeeper } from "./keeper.ts";
 import { Session } from "./session.ts";
 import type { World } from "./world.ts";
 
-/** The guard is always as late as the protocol allows. */
-const GUARD_DELAY_MS = 2_000;
 /** The boot clock's reading when the daemon first starts. */
 const BOOT_MS = 5_000;
 export const DISK_MS = 20;
@@ -19,6 +19,7 @@ export class Host {
   readonly id: string;
   readonly jobs: NodeJobs;
   readonly session: Session;
+  readonly keeper: HostKeeper;
   daemon: Daemon | undefined;
   savedLease: Lease | undefined;
   hasPower = false;
@@ -29,7 +30,8 @@ export class Host {
   readonly #world: World;
   readonly #rate: number;
   #bootedMs = 0;
-  #deadlineMs = 0;
+  /** The guard's deadline, or the ID of the lease whose term has it. */
+  #deadline: number | string | undefined;
   #isGuarded = false;
 
   constructor(world: World, id: string, rate: number) {
@@ -37,6 +39,7 @@ export class Host {
     this.jobs = defined(world.nodes.get(id), id);
     this.jobs.intercept = (assigned) => runJob(world, this, assigned);
     this.session = new Session(world, this);
+    this.keeper = new HostKeeper(world, this, rate);
     this.#world = world;
     this.#rate = rate;
   }
@@ -49,8 +52,14 @@ export class Host {
     return this.#world.hosts.tasks().some(({ nodeId }) => nodeId === this.id);
   }
 
+  /** The guard is always as late as the protocol allows. */
   get acceptsWrites(): boolean {
-    return this.hasWriter && (!this.#isGuarded || this.bootMs < this.#deadlineMs + GUARD_DELAY_MS * this.#rate);
+    const deadline = this.#deadline ?? 0;
+    const [deadlineMs, lateMs] =
+      typeof deadline === "number"
+        ? [deadline, GUARD_DELAY_MS]
+        : [this.keeper.board.term(deadline).read()?.deadlineMs ?? 0, SHORT.guardDelayMs];
+    return this.hasWriter && (!this.#isGuarded || this.bootMs < deadlineMs + lateMs * this.#rate);
   }
 
   /** Boots the host, and starts or resumes its daemon, as far as necessary. */
@@ -86,22 +95,25 @@ export class Host {
     this.#world.hosts.powerOff(this.id);
     this.hasPower = false;
     this.#isGuarded = false;
-    this.#deadlineMs = 0;
+    this.#deadline = undefined;
+    this.keeper.remove();
   }
 
-  #ports({ clock }: SimProcess): { readonly guard: Guard; readonly record: LeaseRecord } {
+  #ports({ clock }: SimProcess): { readonly guardOf: () => Guard; readonly record: LeaseRecord } {
     const write = (lease?: Lease): Promise<void> =>
       new Promise<void>((resolve) => void clock.after(this.diskMs, resolve)).then(() => void (this.savedLease = lease));
     const setGuarded = (isGuarded: boolean): Promise<void> =>
       new Promise<void>((resolve) => void clock.after(1, resolve)).then(() => void (this.#isGuarded = isGuarded));
     return {
       record: { save: write, remove: write },
-      guard: {
-        setDeadline: (ms) => void (this.#deadlineMs = ms),
+      guardOf: () => ({
+        setDeadline: (ms) => void (this.#deadline = ms),
+        follow: (leaseId) => void (this.#deadline = leaseId),
+        hasDeadline: this.#isGuarded,
         start: () => setGuarded(true),
         lift: () => setGuarded(false),
         kill: () => this.#world.hosts.powerOff(this.id),
-      },
+      }),
     };
   }
 }

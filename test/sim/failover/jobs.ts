@@ -3,10 +3,17 @@
 
 import { createEpochHandlers } from "../../../agent/volume/epoch-jobs.ts";
 import type { AssignedJob } from "../../../agent/volume/jobs/assigned.ts";
+import { leaseIn, leasedVolumesIn } from "../../../agent/volume/lease/job.ts";
 import type { JobRun, VolumeCopies } from "../../../agent/volume/types.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { retry } from "../../../proto/base/retry.ts";
-import type { LeaseWork, ReplicateWork, VolumeJob } from "../../../proto/gen/volume-jobs.ts";
+import {
+  type ExpireLeaseWork,
+  type LeaseWork,
+  type ReplicateWork,
+  type VolumeJob,
+  VolumeJobStatus_State as State,
+} from "../../../proto/gen/volume-jobs.ts";
 import { RENEW_MS } from "../../../proto/model/volume/lease.ts";
 import type { Daemon } from "./daemon.ts";
 import type { Host } from "./host.ts";
@@ -18,18 +25,27 @@ interface Run {
   readonly daemon: Daemon;
   readonly job: VolumeJob;
   readonly signal: AbortSignal;
+  readonly update: (change: Parameters<Host["jobs"]["update"]>[1]) => void;
 }
 
 /** Resolves when the node's ordinary handling of the job may continue. */
-export async function runJob(world: World, host: Host, { abort: { signal }, job }: AssignedJob): Promise<void> {
+export async function runJob(world: World, host: Host, assigned: AssignedJob): Promise<void> {
+  const {
+    abort: { signal },
+    job,
+  } = assigned;
   const { daemon } = host;
   const { work } = job;
   if (daemon === undefined) return;
-  const run = { world, host, daemon, job, signal };
+  const run: Run = { world, host, daemon, job, signal, update: (change) => host.jobs.update(assigned, change) };
   try {
-    if (work?.$case === "lease" && job.peerNodeId === host.id) await renew(run, work.value);
+    await daemon.loaded;
+    signal.throwIfAborted();
+    if (work?.$case === "lease" && work.value.isShort) await (job.nodeId === host.id ? grant : offer)(run, work.value);
+    else if (work?.$case === "expireLease") await (job.nodeId === host.id && expire(run, work.value));
+    else if (work?.$case === "lease" && job.peerNodeId === host.id) await renew(run, work.value);
     else if (work?.$case === "lease")
-      daemon.answers.set(job.id, daemon.grantor.open(job.volume, work.value.epoch, signal));
+      daemon.answers.set(job.id, daemon.grantor.open(leasedVolumesIn(job, work.value), signal));
     else if (work?.$case === "replicate" && job.nodeId === host.id) await replicate(run, work.value);
     else if (work?.$case === "activate") {
       const activate: VolumeCopies["activate"] = (_, { epoch }) => Promise.try(() => world.failovers.activated(epoch));
@@ -38,6 +54,31 @@ export async function runJob(world: World, host: Host, { abort: { signal }, job 
   } catch (error) {
     if (!signal.aborted || !isSwarmError(error)) throw error;
   }
+}
+
+function offer({ daemon, host, job, signal }: Run, work: LeaseWork): Promise<never> {
+  host.keeper.standbyIds.set(job.id, job.nodeId);
+  return daemon.holder.offer(leaseIn(job, work), signal);
+}
+
+async function grant({ daemon, job, signal, update }: Run, work: LeaseWork): Promise<void> {
+  const lease = { id: job.id, volumes: leasedVolumesIn(job, work), maxLossMs: work.maxLossMs };
+  await daemon.standby
+    .grant(lease, ({ isBehind }) => update({ isBehind }), signal)
+    .catch((error: unknown) => fail({ update }, error));
+  if (!isSwarmError(signal.reason, "Unavailable")) daemon.standby.drop(job.id);
+}
+
+function expire({ daemon, signal, update }: Run, work: ExpireLeaseWork): Promise<void> {
+  return daemon.standby.expire(work, signal).then(
+    () => update({ state: State.SUCCEEDED }),
+    (error: unknown) => fail({ update }, error),
+  );
+}
+
+function fail({ update }: Pick<Run, "update">, error: unknown): void {
+  if (!isSwarmError(error)) throw error;
+  update({ state: State.FAILED, error: error.message });
 }
 
 async function renew({ daemon, host, job, signal, world }: Run, { maxLossMs }: LeaseWork): Promise<never> {

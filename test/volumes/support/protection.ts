@@ -1,6 +1,9 @@
 // Observes a volume with automatic failover in a lab: its stored status, its guard, and the kernel's freezer.
 
-import { globSync } from "node:fs";
+import { globSync, lstatSync, readlinkSync } from "node:fs";
+import { basename } from "node:path";
+import { fileBoard } from "../../../agent/volume/lease/keeper/files.ts";
+import type { Term } from "../../../agent/volume/lease/keeper/types.ts";
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { detectCgroups } from "../../../native/cgroup/cgroup.ts";
 import { childCgroups, readControl } from "../../../native/cgroup/files.ts";
@@ -35,6 +38,23 @@ export function isFrozen({ lab }: TestLab, node: string): boolean {
   return childCgroups(parent).some(
     (name) => readControl(`${parent}/${name}`, "cgroup.events") === "populated 1\nfrozen 1",
   );
+}
+
+/** The PID of the node's lease keeper, if it runs. */
+export function keeperOf({ lab }: TestLab, node: string): number | undefined {
+  const supervisor = supervisorPid(`${labNodePaths(lab.name, node).runDir}/keeper`) ?? 0;
+  return Number(readControl(`/proc/${supervisor}/task/${supervisor}`, "children") ?? 0) || undefined;
+}
+
+/** The ID of the lease that the node's guard enforces, if it is a short one. */
+export function shortLeaseOf({ lab }: TestLab, node: string): string | undefined {
+  const [link] = globSync(`${labNodePaths(lab.name, node).runDir}/guards/*/deadline`);
+  return link !== undefined && lstatSync(link).isSymbolicLink() ? basename(readlinkSync(link), ".term") : undefined;
+}
+
+export function termOf(test: TestLab, node: string): Term | undefined {
+  const board = fileBoard(`${labNodePaths(test.lab.name, node).runDir}/keeper`);
+  return board.term(shortLeaseOf(test, node) ?? "").read();
 }
 
 /** The PIDs of the node's guard and of its supervisor, if they run. */

@@ -3,6 +3,7 @@
 // request cannot arm a lease that its home has given up.
 
 import { preconditionError, unavailable } from "../../../../proto/base/errors.ts";
+import { because } from "../../../../proto/base/reason.ts";
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import type { DisarmVolumeLeaseResponse, VolumeJob, VolumeLeaseRequest } from "../../../../proto/gen/volume-jobs.ts";
 import { isDown, nodeName } from "../../../../proto/model/node.ts";
@@ -31,7 +32,7 @@ export function leaseOf(tx: ReadTx, home: { readonly id: string }): NormalizedVo
 
 export function armLease(tx: WriteTx, nodeId: string, { leaseId, volume: name }: VolumeLeaseRequest): void {
   const lease = leaseOf(tx, { id: copyId({ name, nodeId }) });
-  if (lease?.id !== leaseId) throw preconditionError("the leader has ended the lease");
+  if (lease?.id !== leaseId) throw preconditionError("the leader has ended the lease", because("lease-ended"));
   tx.volumeJobs.update({ ...lease, armed: true });
 }
 

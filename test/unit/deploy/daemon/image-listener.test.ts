@@ -63,6 +63,7 @@ async function onTakenPort(t: TestContext, { isImagePortSet }: { readonly isImag
     clock,
     identity,
     peers,
+    leases: { noteAddress: () => undefined, route: (_socket, serve) => serve() },
     volumeJobs: jobNode().jobs,
     listenAddr: "127.0.0.1:2377",
     options: { ...parseDaemonOptions(["--image-port", String(port), "--state-dir", stateDir]), isImagePortSet },
