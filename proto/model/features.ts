@@ -153,6 +153,13 @@ export const FEATURES: readonly Feature[] = [
   DATA_ROLLBACK,
   GROUP_FAILOVER,
   ...FAILOVER_FEATURES,
+  // If an older manager drops them, each volume of a group has its own alerts.
+  {
+    level: 5,
+    what: "the status of a failover group",
+    fields: ["Volume.protection.group", "Volume.protection.isBehind?", "Volume.lostWrites.group"],
+    otherwise: "store",
+  },
   // Each leader derives it again from Raft.
   { level: 5, what: "a manager's full disk", fields: ["Node.managerStatus.isDiskFull?"], otherwise: "store" },
   AUTOMATIC_SIZES,

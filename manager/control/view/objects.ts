@@ -143,7 +143,17 @@ export const file: Mask<Objects.StoredFile> = maskOf<Objects.StoredFile>()(
 );
 
 export const protection: Mask<VolumeProtection> = maskOf<VolumeProtection>()(
-  ["maxLossMs", "standbyNodeId", "standbyHostname", "sinceMs", "lost", "failoverAtMs", "shuttingDown"],
+  [
+    "maxLossMs",
+    "standbyNodeId",
+    "standbyHostname",
+    "sinceMs",
+    "lost",
+    "failoverAtMs",
+    "shuttingDown",
+    "group",
+    "isBehind",
+  ],
   { problem: withoutCause, disarmReason: () => "" },
 );
 
@@ -193,7 +203,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
     activation: maskOf<VolumeActivation>()(["lineage", "epoch", "stagedId", "overwrite", "awaitsLease"], {}),
     protection,
     lostWrites: maskOf<LostWrites>()(
-      ["fromMs", "toMs", "failedOverAtMs", "standbyHostname", "epoch", "snapshotId"],
+      ["fromMs", "toMs", "failedOverAtMs", "standbyHostname", "epoch", "snapshotId", "group"],
       {},
     ),
     retirement: maskOf<VolumeRetirement>()(["lineage", "epoch", "diverged"], {}),

@@ -7,7 +7,7 @@ import { imageDigestOf } from "../../../proto/model/image/service-image.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { ImageLocations } from "../../mechanisms/dispatcher/images/locations.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
-import { isLease } from "../../mechanisms/volumes/failover/leases.ts";
+import { isLease, leasedCopies } from "../../mechanisms/volumes/failover/leases.ts";
 import { ruleOf } from "../../mechanisms/volumes/placement/rule.ts";
 
 /** An image that more nodes should have. */
@@ -26,10 +26,13 @@ export interface ScarceImage {
 /** Project files are left out, because every manager has them. */
 export function* standbyImages(view: ReadTx, locations: ImageLocations): Generator<ScarceImage> {
   const architectureOf = ({ description }: NormalizedNode): unknown => description.platform?.architecture;
-  for (const { nodeId, ownerId } of view.volumeJobs.all().filter(isLease)) {
-    const [home, standby] = [view.volumes.get(ownerId), view.nodes.get(nodeId)];
-    if (home === undefined || standby === undefined || standby.description.diskNearlyFull) continue;
-    for (const image of ruleOf(view, home).users.flatMap(({ service }) => imagesOf(service.spec.task.container))) {
+  for (const lease of view.volumeJobs.all().filter(isLease)) {
+    const { nodeId } = lease;
+    const standby = view.nodes.get(nodeId);
+    if (standby === undefined || standby.description.diskNearlyFull) continue;
+    const users = leasedCopies(view, lease).flatMap((home) => ruleOf(view, home).users);
+    const services = new Set(users.map(({ service }) => service));
+    for (const image of services.values().flatMap(({ spec }) => imagesOf(spec.task.container))) {
       const [digest, repository] = [imageDigestOf(image), repositoryOfImage(image.image)];
       if (digest === undefined || repository === undefined || image.files !== undefined) continue;
       if (locations.nodesStoring(digest).some(({ id }) => id === nodeId)) continue;

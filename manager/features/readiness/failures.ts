@@ -3,7 +3,7 @@
 
 import type { Risk } from "../../../proto/gen/readiness.ts";
 import { type Impact, Impact_Outcome, type Scenario } from "../../../proto/gen/whatif.ts";
-import { isUnprotected, protectionNote } from "../../../proto/model/volume/protection.ts";
+import { isUnprotected, onePerGroup, protectionNote } from "../../../proto/model/volume/protection.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 import { whyLost } from "../../mechanisms/volumes/remedies/remedies.ts";
 import { promotable } from "../../mechanisms/volumes/replicas/promotion.ts";
@@ -27,15 +27,12 @@ export function failureRisks(view: ReadTx, scenarios: readonly Scenario[]): read
 
 /** Unlike the alert of the same name, it allows no time for a planned operation. */
 export function failoverRisks(view: ReadTx): readonly Risk[] {
-  return view.volumes
-    .all()
-    .filter(isUnprotected)
-    .map((home) =>
-      unprotected(`volume-unprotected/${home.name}`, {
-        detail: protectionNote(home) ?? "",
-        remedy: "correct the cause, or wait if the volume was just created or moved, or a node restarted",
-      }),
-    );
+  return onePerGroup(view.volumes.all().filter(isUnprotected)).map((home) =>
+    unprotected(`volume-unprotected/${home.name}`, {
+      detail: protectionNote(home) ?? "",
+      remedy: "correct the cause, or wait if the volume was just created or moved, or a node restarted",
+    }),
+  );
 }
 
 /** Leaves out services whose cause has its own line, and volumes that have all the protection there is. */

@@ -7,13 +7,15 @@ import { isFinished } from "../../../proto/model/volume/jobs.ts";
 import { sizedOptions } from "../../../proto/model/volume/sized.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";
 import { isConvertJob } from "../../mechanisms/volumes/conversion/jobs.ts";
+import { isExpireJob } from "../../mechanisms/volumes/failover/expiry.ts";
 import { storeReports } from "../../mechanisms/volumes/reports.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
 
 /** Returns true if any job finished. */
 export function finishVolumeJobs(tx: WriteTx, isSilent?: (nodeId: string) => boolean): boolean {
   const isFailover = ({ work }: VolumeJob): boolean => work?.$case === "activate" && work.value.awaitsLease === true;
-  const isSimulated = (job: NormalizedVolumeJob): boolean => isConvertJob(job) || job.work?.$case === "snapshot";
+  const isSimulated = (job: NormalizedVolumeJob): boolean =>
+    isConvertJob(job) || job.work?.$case === "snapshot" || hasLeaseExpired(tx, job);
   if (tx.volumeMoves.count() === 0 && !tx.volumeJobs.all().some((job) => isFailover(job) || isSimulated(job)))
     return false;
   const responds = (nodeId: string): boolean => isSilent?.(nodeId) !== true;
@@ -38,6 +40,10 @@ export function finishVolumeJobs(tx: WriteTx, isSilent?: (nodeId: string) => boo
     ]);
   }
   return jobs.length > 0;
+}
+
+function hasLeaseExpired(tx: WriteTx, job: VolumeJob): boolean {
+  return isExpireJob(job) && (tx.volumes.get(job.ownerId)?.protection?.failoverAtMs ?? Infinity) <= tx.atMs;
 }
 
 /** Returns undefined if the job leaves the node's copy as it is. */

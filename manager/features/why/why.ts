@@ -13,7 +13,7 @@ import { TaskState, isFailed, wantsToRun } from "../../../proto/model/task/state
 import { canarySummary } from "../../../proto/model/routes/canary-text.ts";
 import { isPaused, probationSummary } from "../../../proto/model/service/update-plan.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
-import { lostWritesNote, protectionNote } from "../../../proto/model/volume/protection.ts";
+import { lostWritesNote, onePerGroup, protectionNote } from "../../../proto/model/volume/protection.ts";
 import { LoadBook } from "../../mechanisms/placement/load-book.ts";
 import { displacedPredecessor } from "../../mechanisms/placement/standby.ts";
 import { incompleteProblem } from "../../mechanisms/routing/protection/restored.ts";
@@ -153,7 +153,9 @@ export function reasonOf({ updateStatus }: NormalizedService): string {
 
 function volumeNotes(view: ReadTx, tasks: readonly NormalizedTask[]): readonly string[] {
   const copies = [...new Set(tasks.flatMap(mountedBy))].flatMap((name) => view.volumes.byName(name));
-  return [...copies.map(protectionNote), ...copies.map(lostWritesNote)].filter((note) => note !== undefined);
+  return [...onePerGroup(copies).map(protectionNote), ...copies.map(lostWritesNote)].filter(
+    (note) => note !== undefined,
+  );
 }
 
 /** Explains for `tsswarm why` which of a service's routes turn requests away although its tasks may be serving. */

@@ -31,7 +31,12 @@ export const alerts: readonly AlertCheck[] = [
     find: (view, name, now) => volumeUnprotected(view.volumes.byName(name), now),
     nextAtMs: (view, name, now) => nextUnprotected(view.volumes.byName(name), now),
   },
-  { event: "volume-failover", objectType: "volume", find: (view, name) => volumeFailedOver(view.volumes.byName(name)) },
+  {
+    event: "volume-failover",
+    objectType: "volume",
+    find: (view, name) => volumeFailedOver(view.volumes.byName(name), (other) => view.volumes.byName(other)),
+    affectedBy: ({ kind, object, old }) => (kind === "volume" ? ((old ?? object).lostWrites?.group ?? []) : []),
+  },
   {
     event: "replica",
     objectType: "volume",

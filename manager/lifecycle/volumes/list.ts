@@ -17,7 +17,7 @@ import { replicaAgeMs } from "../../../proto/model/volume/replica-health.ts";
 import { VOLUMES_MAX, VOLUME_DRIVER } from "../../../proto/model/volume/volume.ts";
 import { paginate, yieldBetweenPages } from "../../../proto/rpc/pages.ts";
 import { withCause } from "../../../proto/model/users/hidden.ts";
-import { isUnprotected, lostWritesNote, protectionNote } from "../../../proto/model/volume/protection.ts";
+import { isUnprotected, lostWritesNote, onePerGroup, protectionNote } from "../../../proto/model/volume/protection.ts";
 import { isOnHost } from "../../../proto/model/volume/host-path.ts";
 import type { Store } from "../../persistence/store/store.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
@@ -54,7 +54,7 @@ export async function* listClusterVolumes(
   const warnings = [
     ...answers.flatMap(({ warning }) => warning ?? []).sort(),
     ...lostHomes(view, listed).map((home) => reworded(home, (text) => withBackupAges(text, deps.clock.now()))),
-    ...listed.filter(isUnprotected).flatMap((copy) => protectionNote(copy) ?? []),
+    ...onePerGroup(listed.filter(isUnprotected)).flatMap((copy) => protectionNote(copy) ?? []),
     ...listed.flatMap((copy) => lostWritesNote(copy) ?? []),
   ];
   const pages = paginate(rows, ClusterVolume).map((volumes, at) => ({ volumes, warnings: at === 0 ? warnings : [] }));

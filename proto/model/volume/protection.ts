@@ -1,10 +1,13 @@
 // The texts about a volume's automatic failover. They do not depend on the current time, because alerts store them.
 // Invariant: no ": " precedes a problem, so `withoutCause` hides the same part of a text as of the problem itself.
 
+import { shortList } from "../../base/text.ts";
 import { printUtc } from "../../base/timestamp.ts";
 import { printDuration } from "../../base/units.ts";
 import { type WarningText, asWarning, reworded } from "../../base/warning.ts";
 import type { VolumeCopy, VolumeProtection } from "../../gen/volumes.ts";
+
+const NAMED_MAX = 5;
 
 export type ProtectionState = "protected" | "unprotected" | "failing over";
 
@@ -19,16 +22,33 @@ export function isUnprotected({ protection }: VolumeCopy): boolean {
 }
 
 /** Follows "it" or "volume data". */
-export function failoverText({ failoverAtMs, maxLossMs, problem, standbyHostname }: VolumeProtection): string {
+export function failoverText({ failoverAtMs, group, maxLossMs, problem, standbyHostname }: VolumeProtection): string {
   if (problem !== "") return `cannot fail over by itself, because ${problem}`;
   const when = failoverAtMs === undefined ? "" : ` at ${printUtc(failoverAtMs)}`;
-  return `fails over to ${standbyHostname} by itself${when}, losing at most ${printDuration(maxLossMs)} of writes`;
+  const together = group.length > 0 ? `, as one of the group ${shortList(group, NAMED_MAX)}` : "";
+  return `fails over to ${standbyHostname} by itself${when}, losing at most ${printDuration(maxLossMs)} of writes${together}`;
 }
 
 export function protectionNote({ name, protection }: VolumeCopy): WarningText | undefined {
   if (protection === undefined) return undefined;
   const condition = protectionState(protection) === "protected" ? "is protected. If its node is lost, it " : "";
-  return asWarning("failover-state", `volume ${name} ${condition}${failoverText(protection)}`);
+  const others = protection.problem === "" ? "" : othersText(name, protection.group);
+  const subject = others === "" ? name : `${name} (with ${others})`;
+  return asWarning("failover-state", `volume ${subject} ${condition}${failoverText(protection)}`);
+}
+
+/** The volumes of a group have the same protection, so a list of notes needs only one of them. */
+export function onePerGroup<Copy extends VolumeCopy>(copies: readonly Copy[]): readonly Copy[] {
+  const groups = Map.groupBy(copies, ({ name, nodeId, protection }) => `${nodeId}.${protection?.group[0] ?? name}`);
+  return [...groups.values()].flatMap((group) => group.slice(0, 1));
+}
+
+/** The other volumes of a group. Empty if there are none. */
+export function othersText(name: string, group: readonly string[]): string {
+  return shortList(
+    group.filter((each) => each !== name),
+    NAMED_MAX,
+  );
 }
 
 /** For the home that a failover replaced. */

@@ -105,7 +105,8 @@ export class NodeDisk {
     else if (work?.$case === "retire") this.#retire(volume, work.value);
     else if (work?.$case === "copy") this.#copy(this.pull(job, work.value), work.value);
     else if (work?.$case === "replicate") this.receive(this.pull(job, { epoch: work.value.epoch, final: false }));
-    else assert.ok(work?.$case === "reserve" || work?.$case === "lease", `the model has no ${work?.$case} job`);
+    else
+      assert.ok(["reserve", "lease", "expireLease"].includes(work?.$case ?? ""), `the model has no ${work?.$case} job`);
   }
 
   remove(name: string): void {

@@ -63,12 +63,17 @@ export function* volumeProblems({ nowMs, snapshot }: Evidence): Generator<Proble
     yield* finder(test.volume)("Restore test failed", restoreTestFailed([test]), "backups ");
   const named = Map.groupBy(lastingServices(snapshot), ({ spec }) => spec.name);
   const jobs = Map.groupBy(snapshot.volumeJobs.values(), ({ volume }) => volume);
-  for (const [name, copies] of Map.groupBy(snapshot.volumes.values(), (copy) => copy.name)) {
+  const volumes = Map.groupBy(snapshot.volumes.values(), (copy) => copy.name);
+  for (const [name, copies] of volumes) {
     const [found, list] = [finder(name), "ls --cluster --filter name="];
     const services = copies.flatMap(({ homeOf }) => homeOf).flatMap((each) => named.get(each) ?? []);
     yield* found("Volume nearly full", volumeFull(copies), list);
     yield* found("Volume unprotected", volumeUnprotected(copies, nowMs), list);
-    yield* found("Volume failed over", volumeFailedOver(copies), list);
+    yield* found(
+      "Volume failed over",
+      volumeFailedOver(copies, (other) => volumes.get(other) ?? []),
+      list,
+    );
     yield* found(
       "Replica outdated or missing",
       replicaTrouble({ copies, services, jobs: jobs.get(name) ?? [] }, nowMs),

@@ -20,11 +20,17 @@ import { hostOf, isHome } from "../../../mechanisms/volumes/copies.ts";
 import { relativesOf } from "../../../mechanisms/volumes/epochs/blocked.ts";
 import { whyWritersUnknown } from "../../../mechanisms/volumes/epochs/conflicts.ts";
 import { leaseOf } from "../../../mechanisms/volumes/failover/leases.ts";
+import { linkedHomes } from "../../../mechanisms/volumes/links/homes.ts";
 import { choices } from "../../../mechanisms/volumes/remedies/options.ts";
 import { adviceText } from "../../../mechanisms/volumes/remedies/remedies.ts";
-import { linkedHomes, withCompanions } from "../../../mechanisms/volumes/replicas/companions.ts";
+import { withCompanions } from "../../../mechanisms/volumes/replicas/companions.ts";
 import { promote } from "../../../mechanisms/volumes/replicas/promote.ts";
-import { type Promotion, promotable, promotionsOn } from "../../../mechanisms/volumes/replicas/promotion.ts";
+import {
+  type Promotion,
+  areReplicatedTogether,
+  promotable,
+  promotionsOn,
+} from "../../../mechanisms/volumes/replicas/promotion.ts";
 import { findNode } from "../../nodes/nodes.ts";
 import { findSource, unconfirmedExit } from "./source.ts";
 import { checkVolumeStart } from "../../../mechanisms/volumes/operations/sources.ts";
@@ -55,7 +61,7 @@ export function failoverVolume(tx: WriteTx, request: FailoverVolumeRequest): Fai
     needsForce,
     warnings: warningsOf(tx, first, promotions),
   };
-  for (const promotion of dryRun ? [] : promotions) promote(tx, promotion, servicesOf(promotion.source));
+  if (!dryRun) promote(tx, promotions, servicesOf);
   return response;
 }
 
@@ -98,6 +104,7 @@ function warningsOf(tx: ReadTx, first: NormalizedVolumeCopy, promotions: readonl
     isUp && isBehindNat(node)
       ? "may still be up behind NAT, with its containers running"
       : "still responds, so its containers are probably running";
+  const sources = promotions.map(({ source }) => source);
   const sealed = relativesOf(tx, first).filter((copy) => diskStateOf(copy) === VolumeDisk_State.SEALED);
   const unrelated = tx.volumes
     .byName(first.name)
@@ -116,7 +123,7 @@ function warningsOf(tx: ReadTx, first: NormalizedVolumeCopy, promotions: readonl
       ),
     ),
     ...(isUp ? [asWarning("failover-risk", `the host of ${hostOf(tx, first)} ${state}`)] : []),
-    ...(promotions.length > 1
+    ...(!areReplicatedTogether(tx, sources, promotions[0]?.replica.nodeId ?? "")
       ? [asWarning("failover-risk", "each volume is replicated separately, so their contents are from different times")]
       : []),
     ...fresher,

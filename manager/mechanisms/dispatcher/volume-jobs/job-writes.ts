@@ -33,7 +33,8 @@ export function jobReports(nodeId: string, reports: readonly VolumeJobReport[]):
       const job = tx.volumeJobs.get(jobId);
       if (job?.nodeId !== nodeId || isFinished(job)) return 0;
       const status = { ...limitedStatus(reported), changedAtMs: job.status.changedAtMs };
-      const isEarly = status.state === job.status.state && Math.abs(tx.atMs - job.meta.updatedAtMs) < PROGRESS_GAP_MS;
+      const isProgress = status.state === job.status.state && status.isBehind === job.status.isBehind;
+      const isEarly = isProgress && Math.abs(tx.atMs - job.meta.updatedAtMs) < PROGRESS_GAP_MS;
       return isEarly || equalValues(status, job.status) ? 0 : putStatus(tx, job, status);
     };
   });

@@ -1,4 +1,4 @@
-// Arms and disarms a volume's lease at its home's request.
+// Arms and disarms the lease of a failover group at its home's request, which names the group's first volume.
 // Invariant: a lease is created, armed and removed in that order, and its ID is never reused. So a late or repeated
 // request cannot arm a lease that its home has given up.
 
@@ -7,6 +7,7 @@ import { because } from "../../../../proto/base/reason.ts";
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import type { DisarmVolumeLeaseResponse, VolumeJob, VolumeLeaseRequest } from "../../../../proto/gen/volume-jobs.ts";
 import { isDown, nodeName } from "../../../../proto/model/node.ts";
+import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { withCause } from "../../../../proto/model/users/hidden.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
@@ -25,13 +26,25 @@ export function isLease({ work }: VolumeJob): boolean {
   return work?.$case === "lease";
 }
 
-/** A home has at most one. */
-export function leaseOf(tx: ReadTx, home: { readonly id: string }): NormalizedVolumeJob | undefined {
-  return tx.volumeJobs.byOwner(home.id).find(isLease);
+/** The lease that covers the copy. There is at most one. */
+export function leaseOf(
+  tx: ReadTx,
+  { name, nodeId }: Pick<NormalizedVolumeCopy, "name" | "nodeId">,
+): NormalizedVolumeJob | undefined {
+  return tx.volumeJobs.byPeer(nodeId).find((job) => isLease(job) && leasedNames(job).includes(name));
+}
+
+export function leasedNames({ volume, work }: VolumeJob): readonly string[] {
+  return [volume, ...(work?.$case === "lease" ? work.value.others.map(({ name }) => name) : [])];
+}
+
+/** The records of the lease's volumes on its home's node. */
+export function leasedCopies(tx: ReadTx, lease: VolumeJob): readonly NormalizedVolumeCopy[] {
+  return leasedNames(lease).flatMap((name) => tx.volumes.get(copyId({ name, nodeId: lease.peerNodeId })) ?? []);
 }
 
 export function armLease(tx: WriteTx, nodeId: string, { leaseId, volume: name }: VolumeLeaseRequest): void {
-  const lease = leaseOf(tx, { id: copyId({ name, nodeId }) });
+  const lease = leaseOf(tx, { name, nodeId });
   if (lease?.id !== leaseId) throw preconditionError("the leader has ended the lease", because("lease-ended"));
   tx.volumeJobs.update({ ...lease, armed: true });
 }
@@ -43,14 +56,13 @@ export function disarmLease(tx: WriteTx, nodeId: string, request: VolumeLeaseReq
   for (const node of [nodeId, standbyNodeId].flatMap((id) => tx.nodes.get(id) ?? []))
     if (node.volumesUnreported && !isDown(node))
       throw unavailable(`the restored cluster is waiting for a volume report from ${nodeName(node)}`);
-  const id = copyId({ name, nodeId });
-  if (leaseOf(tx, { id })?.id === leaseId) tx.volumeJobs.remove(leaseId);
-  const copy = tx.volumes.get(id);
+  if (leaseOf(tx, { name, nodeId })?.id === leaseId) tx.volumeJobs.remove(leaseId);
+  const copy = tx.volumes.get(copyId({ name, nodeId }));
   if (copy === undefined || isOutdated(tx, copy)) return { replaced: copy !== undefined };
   const { protection } = copy;
-  const ends = protection?.problem === "" && leaseOf(tx, copy) === undefined;
+  const ends = (protection?.problem === "" || protection?.isBehind === true) && leaseOf(tx, copy) === undefined;
   const disarmReason = sanitizeLine(request.reason.slice(0, REASON_LENGTH_MAX)).toWellFormed();
-  const change = { problem: notArmed(disarmReason), disarmReason, sinceMs: tx.atMs, lost: !planned };
+  const change = { problem: notArmed(disarmReason), disarmReason, sinceMs: tx.atMs, lost: !planned, isBehind: undefined };
   // It is written even if unchanged, because only a commit proves that no later leader has promoted the standby.
   tx.volumes.update({ ...copy, protection: ends ? { ...protection, ...change } : protection });
   return { replaced: false };

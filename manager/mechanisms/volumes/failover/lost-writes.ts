@@ -10,9 +10,9 @@ import type { Promotion } from "../replicas/promotion.ts";
 
 export function lostBy({ replica, source }: Promotion, protection: VolumeProtection, now: UnixMs): LostWrites {
   const fromMs = replica.disk?.replicatedAtMs ?? 0;
-  const { maxLossMs, standbyHostname } = protection;
+  const { group, maxLossMs, standbyHostname } = protection;
   const epoch = epochOf(source);
-  return { fromMs, toMs: fromMs + maxLossMs, failedOverAtMs: now, standbyHostname, epoch, snapshotId: "" };
+  return { fromMs, toMs: fromMs + maxLossMs, failedOverAtMs: now, standbyHostname, epoch, snapshotId: "", group };
 }
 
 /** Returns undefined once nothing is left to recover, or if the failover was cancelled. */

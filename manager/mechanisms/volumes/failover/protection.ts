@@ -1,73 +1,126 @@
-// Computes the lease that a home should have, and the status that lists, alerts and metrics show for it. Read-only.
+// Computes the jobs that a failover group should have, and the status that lists, alerts and metrics show for each of its
+// volumes. Read-only.
 
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { equalValues } from "../../../../proto/base/equal.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
+import type { LeaseWork } from "../../../../proto/gen/volume-jobs.ts";
 import type { VolumeProtection } from "../../../../proto/gen/volumes.ts";
-import { isDown, nodeName } from "../../../../proto/model/node.ts";
+import { nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
+import { withCause } from "../../../../proto/model/users/hidden.ts";
 import { isFinished } from "../../../../proto/model/volume/jobs.ts";
-import { FAILOVER_AFTER_DAEMON_MS, FAILOVER_AFTER_MS } from "../../../../proto/model/volume/lease.ts";
 import type { NormalizedVolumeJob } from "../../../../proto/model/volume/objects.ts";
+import { FAILOVER_OPTION } from "../../../../proto/model/volume/sized.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { whyWritersUnknown } from "../epochs/conflicts.ts";
-import { isPausedByMove, mayBeReturnedTo, servedEpochOf } from "../moves/protected-source.ts";
+import { isPausedByMove, servedEpochOf } from "../moves/protected-source.ts";
+import { copyChangeOf } from "../operations/sources.ts";
 import { desiredOptionsOf } from "../replicas/desired.ts";
 import type { DesiredJob } from "../replicas/desired-job.ts";
+import { type Expiry, expireJobOf, isRevoked, planExpiry } from "./expiry.ts";
+import type { FailoverGroup } from "./group.ts";
 import { leaseOf, notArmed } from "./leases.ts";
 import { standbyFor } from "./standby.ts";
-import { copyChangeOf } from "../operations/sources.ts";
+import { type GatedTx, supportsGroups } from "./support.ts";
+
+const BEHIND = `its standby has fallen further behind than ${FAILOVER_OPTION} allows`;
 
 export interface Plan {
-  readonly protection?: VolumeProtection;
-  /** The stored lease, if it stays. */
-  readonly kept?: NormalizedVolumeJob | undefined;
-  readonly created?: DesiredJob | undefined;
+  readonly protection: VolumeProtection;
+  /** The stored lease and expire job, if they stay. */
+  readonly kept: readonly NormalizedVolumeJob[];
+  readonly created: readonly DesiredJob[];
+  /** The standby may be promoted now. */
+  readonly isDue: boolean;
+  /** When the plan may change without an event. */
+  readonly wakeAtMs: UnixMs | undefined;
 }
 
-export function planProtection(tx: ReadTx, home: NormalizedVolumeCopy, stalls: Stalls): Plan {
-  const desiredMs = desiredOptionsOf(tx, home)?.maxLossMs;
-  if (desiredMs === undefined) return mayBeReturnedTo(tx, home) ? { kept: leaseOf(tx, home) } : {};
-  const node = tx.nodes.get(home.nodeId);
-  const shuttingDown = node?.description.shuttingDown === true;
-  const choice = standbyFor(tx, home);
+interface LeasePlan {
+  readonly work: LeaseWork;
+  /** Whether the stored lease has that work. */
+  readonly isSame: boolean;
+  readonly kept: NormalizedVolumeJob | undefined;
+  /** The home's node is not ready. */
+  readonly isAbsent: boolean;
+}
+
+export function planProtection(tx: GatedTx, group: FailoverGroup, stalls: Stalls): Plan {
+  const { homes } = group;
+  const [owner] = homes;
+  const choice = standbyFor(tx, group);
   const standby = typeof choice === "string" ? undefined : choice;
-  const lease = leaseOf(tx, home);
-  // A home whose node is not ready cannot arm a new lease, so the stored one stays even if the standby or the maximum
-  // loss changes.
-  const isAbsent = node !== undefined && node.status.state !== NodeStatus_State.READY;
-  const maxLossMs = isAbsent && lease?.work?.$case === "lease" ? lease.work.value.maxLossMs : desiredMs;
-  const work = { $case: "lease", value: { epoch: servedEpochOf(tx, home), maxLossMs, others: [] } } as const;
-  const isSame = lease !== undefined && equalValues(lease.work, work);
-  const kept = isSame && !isFinished(lease) && (isAbsent || lease.nodeId === standby?.id) ? lease : undefined;
-  const change = copyChangeOf(tx, home.name, isPausedByMove(tx, home) ? ["move", "activation"] : ["move"]);
-  const delay = whyWritersUnknown(tx) ?? change?.summary;
-  const before = home.protection;
-  const disarmReason = kept?.armed === true ? "" : (before?.disarmReason ?? "");
-  const unarmed = kept?.armed === true ? "" : notArmed(kept?.status.error || disarmReason);
-  const problem = typeof choice === "string" ? choice : (delay ?? unarmed);
-  const isStopping = shuttingDown || tx.nodes.get(lease?.nodeId ?? "")?.description.shuttingDown === true;
-  const isPlanned = isStopping || !isSame || copyChangeOf(tx, home.name) !== undefined;
+  const { isAbsent, isSame, kept, work } = planLease(tx, group, standby);
+  const armed = kept?.armed === true ? kept : undefined;
+  const obstacle = typeof choice === "string" ? choice : whyDelayed(tx, homes);
+  const expiry: Expiry = armed !== undefined && obstacle === undefined ? planExpiry(tx, armed, stalls) : {};
+  // After an election, the nodes have yet to report. The standby keeps its job meanwhile, so that no time is lost.
+  const expireJob = expiry.atMs === undefined && isAbsent ? armed && expireJobOf(tx, armed) : expiry.kept;
+  const before = homes.find(({ protection }) => protection !== undefined)?.protection;
+  const disarmReason = armed === undefined ? (before?.disarmReason ?? "") : "";
+  const declined = expiry.error === undefined ? undefined : withCause("its standby cannot take over", expiry.error);
+  const lasting = obstacle ?? (armed === undefined ? notArmed(kept?.status.error || disarmReason) : declined);
+  const isBehind = lasting === undefined && armed?.status.isBehind === true;
+  const problem = lasting ?? (isBehind ? BEHIND : "");
+  const shuttingDown = isShuttingDown(tx, owner.nodeId);
+  const isStopping = shuttingDown || isShuttingDown(tx, leaseOf(tx, owner)?.nodeId ?? "");
+  const isPlanned = isStopping || !isSame || homes.some(({ name }) => copyChangeOf(tx, name) !== undefined);
   const isUnchanged = before !== undefined && (before.problem === "") === (problem === "");
   const protection = {
-    maxLossMs,
+    maxLossMs: work.maxLossMs,
     problem,
     standbyNodeId: standby?.id ?? "",
     standbyHostname: standby === undefined ? "" : nodeName(standby),
     sinceMs: isUnchanged ? before.sinceMs : stalls.now,
     lost: isUnchanged ? before.lost : problem !== "" && !isPlanned,
-    failoverAtMs: problem === "" && node !== undefined && isDown(node) ? failoverTime(node, stalls) : undefined,
+    failoverAtMs: problem === "" ? expiry.atMs : undefined,
     shuttingDown,
     disarmReason,
+    group: homes.length > 1 ? homes.map(({ name }) => name) : [],
+    ...(isBehind && { isBehind }),
   };
-  if (kept !== undefined || standby === undefined) return { protection, kept };
-  const created = { volume: home.name, ownerId: home.id, nodeId: standby.id, peerNodeId: home.nodeId, work };
-  return { protection, created };
+  const own = { volume: owner.name, ownerId: owner.id, peerNodeId: owner.nodeId };
+  const lease = standby && ({ ...own, nodeId: standby.id, work: { $case: "lease", value: work } } as const);
+  return {
+    protection,
+    kept: [kept, expireJob].filter((job) => job !== undefined),
+    created: [kept === undefined ? lease : undefined, expiry.created].filter((job) => job !== undefined),
+    isDue: expiry.isDue === true,
+    wakeAtMs: expiry.wakeAtMs,
+  };
 }
 
-/** A home that an earlier leader marked as down gets time to find this one, because the clock excludes outages. */
-function failoverTime({ status: { downAtMs = 0, hostAnswers } }: NormalizedNode, stalls: Stalls): UnixMs {
-  const waitMs = hostAnswers === true ? FAILOVER_AFTER_DAEMON_MS : FAILOVER_AFTER_MS;
-  return stalls.deadline({ fromMs: downAtMs, limitMs: waitMs });
+function planLease(tx: GatedTx, { homes }: FailoverGroup, standby: NormalizedNode | undefined): LeasePlan {
+  const [owner, ...others] = homes;
+  const lease = leaseOf(tx, owner);
+  const stored = lease?.work?.$case === "lease" ? lease.work.value : undefined;
+  const state = tx.nodes.get(owner.nodeId)?.status.state;
+  const isAbsent = state !== undefined && state !== NodeStatus_State.READY;
+  const desired = {
+    maxLossMs: Math.min(...homes.map((home) => desiredOptionsOf(tx, home)?.maxLossMs ?? Infinity)),
+    ...(supportsGroups(tx, [owner.nodeId, standby?.id ?? lease?.nodeId ?? ""]) && { isShort: true }),
+  };
+  // A home whose node is not ready cannot arm a new lease, so the stored one stays even if the standby or the maximum
+  // loss changes.
+  const work = {
+    ...(isAbsent && stored !== undefined ? stored : desired),
+    epoch: servedEpochOf(tx, owner),
+    others: others.map((home) => ({ name: home.name, epoch: servedEpochOf(tx, home) })),
+  };
+  const isSame = lease?.ownerId === owner.id && equalValues(stored, work);
+  const stays = isSame && !isFinished(lease) && (isAbsent || (lease.nodeId === standby?.id && !isRevoked(tx, lease)));
+  return { work, isSame, kept: stays ? lease : undefined, isAbsent };
+}
+
+function whyDelayed(tx: ReadTx, homes: readonly NormalizedVolumeCopy[]): string | undefined {
+  const changes = homes.flatMap(
+    (home) => copyChangeOf(tx, home.name, isPausedByMove(tx, home) ? ["move", "activation"] : ["move"]) ?? [],
+  );
+  return whyWritersUnknown(tx) ?? changes[0]?.summary;
+}
+
+function isShuttingDown(tx: ReadTx, nodeId: string): boolean {
+  return tx.nodes.get(nodeId)?.description.shuttingDown === true;
 }

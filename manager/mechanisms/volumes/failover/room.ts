@@ -10,6 +10,7 @@ import { NodeLoad } from "../../placement/node-load.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { ruleOf } from "../placement/rule.ts";
 import { type ServiceSlot, needsTask, plannedTask, tasksOfSlot, whyNoRoom } from "../placement/slots.ts";
+import { leasedCopies } from "./leases.ts";
 
 export function failoverRoomFilter(tx: ReadTx, task: NormalizedTask): Filter | undefined {
   const { generic, memoryBytes, nanoCpus } = task.spec.reservations;
@@ -48,10 +49,11 @@ function arrivingOn(tx: ReadTx, nodeId: string): readonly ServiceSlot[] {
   const lost = tx.volumeJobs
     .byNode(nodeId)
     .filter(({ armed, peerNodeId }) => armed === true && isDown(tx.nodes.get(peerNodeId)))
-    .flatMap(({ ownerId }) => tx.volumes.get(ownerId) ?? []);
+    .flatMap((lease) => leasedCopies(tx, lease));
   const promoted = tx.volumes.byNode(nodeId).filter(({ activation }) => activation?.awaitsLease === true);
   const hasArrived = (task: NormalizedTask): boolean => task.nodeId === nodeId && !isTerminal(task.status.state);
-  return [...lost, ...promoted]
-    .flatMap((copy) => ruleOf(tx, copy).users)
-    .filter((slot) => needsTask(tx, slot) && !tasksOfSlot(tx, slot).some(hasArrived));
+  const users = [...lost, ...promoted].flatMap((copy) => ruleOf(tx, copy).users);
+  return [...new Map(users.map((user) => [`${user.service.id}.${user.slot}`, user])).values()].filter(
+    (slot) => needsTask(tx, slot) && !tasksOfSlot(tx, slot).some(hasArrived),
+  );
 }

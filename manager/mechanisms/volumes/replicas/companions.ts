@@ -5,8 +5,9 @@ import { replicasOf } from "../../../../proto/model/service/mode.ts";
 import { awaitsActivation } from "../../../../proto/model/volume/epoch.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { copyId, isHome } from "../copies.ts";
-import { linkedSlots } from "../links/group.ts";
-import { slotsOn } from "../placement/rule.ts";
+import { groupFinder } from "../failover/group.ts";
+import { leaseOf, leasedCopies } from "../failover/leases.ts";
+import { linkedHomes } from "../links/homes.ts";
 import { nextTaskOf, usesOf } from "../uses.ts";
 import { servicesOn } from "./desired.ts";
 import { promotable } from "./promotion.ts";
@@ -25,17 +26,18 @@ export function withCompanions(tx: ReadTx, source: NormalizedVolumeCopy): Copies
       const larger = withNeeded(tx, [...group, home]);
       return canJoin(larger) ? larger : group;
     },
-    withNeeded(tx, [source]),
+    withNeeded(tx, [source, ...inseparableFrom(tx, source)]),
   );
 }
 
-/** The homes on its node that the slots linked to its services use. */
-export function linkedHomes(tx: ReadTx, source: NormalizedVolumeCopy): Copies {
-  const [first] = slotsOn(tx, source);
-  const homes = (first === undefined ? [] : linkedSlots(tx, first))
-    .flatMap(({ service, slot }) => usesOf(service, nextTaskOf(service, slot)))
-    .flatMap(({ name }) => tx.volumes.get(copyId({ name, nodeId: source.nodeId })) ?? []);
-  return [...new Set(homes)].filter(isHome);
+/**
+ * The homes that a failover must not leave behind: those under the same lease, and during a failover all of its group,
+ * some of which may be active already.
+ */
+function inseparableFrom(tx: ReadTx, source: NormalizedVolumeCopy): Copies {
+  if (awaitsActivation(source)) return groupFinder(tx)(source)?.homes ?? [];
+  const lease = leaseOf(tx, source);
+  return lease?.armed === true ? leasedCopies(tx, lease).filter(isHome) : [];
 }
 
 /** Adds the other homes on the node that the same tasks need. */

@@ -1,28 +1,19 @@
 // Computes the replicate and resize jobs that a sized volume should have. Read-only.
 
-import type { UnixMs } from "../../../../proto/base/clock.ts";
 import type { VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
-import { VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
 import { isDown } from "../../../../proto/model/node.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
-import { lineageOf } from "../../../../proto/model/volume/epoch.ts";
 import { isPrimary } from "../../../../proto/model/volume/replica-health.ts";
 import type { SizedOptions } from "../../../../proto/model/volume/sized.ts";
-import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { isAdmitted } from "../admission.ts";
 import { isHome } from "../copies.ts";
 import { whyBlocked } from "../epochs/blocked.ts";
-import { isLeavingWithoutMove } from "../failover/shutdown.ts";
-import { isPausedByMove, servedEpochOf } from "../moves/protected-source.ts";
+import { isPausedByMove } from "../moves/protected-source.ts";
 import { VolumeNames } from "../names.ts";
 import { desiredOptionsOf, mountsWithoutHome } from "./desired.ts";
-import { placeVolumeReplicas } from "./placement.ts";
 import { volumeBlocker } from "../operations/sources.ts";
 import type { DesiredJob } from "./desired-job.ts";
-
-/** A host that shuts down waits until the standby has its last writes, which must not take a whole interval. */
-const LAST_WRITES_INTERVAL_MS = 2_000;
 
 export interface Source {
   readonly home: NormalizedVolumeCopy;
@@ -51,13 +42,13 @@ export function sourcesOf(tx: ReadTx, name: string): readonly Source[] {
   });
 }
 
+/** `replicate` are the replicate jobs of the volume's group. */
 export function desiredJobs(
   tx: ReadTx,
   { home, options }: Source,
-  stalls: Stalls,
-): { readonly jobs: readonly DesiredJob[]; readonly recheckAtMs: UnixMs } {
+  replicate: readonly DesiredJob[],
+): readonly DesiredJob[] {
   const { capacityBytes } = options;
-  const intervalMs = isLeavingWithoutMove(tx, home) ? LAST_WRITES_INTERVAL_MS : options.replicaIntervalMs;
   const own = { volume: home.name, ownerId: home.id };
   const isLost = home.missing || isDown(tx.nodes.get(home.nodeId));
   const grows =
@@ -67,19 +58,5 @@ export function desiredJobs(
   const resize: DesiredJob[] = grows
     ? [{ ...own, nodeId: home.nodeId, peerNodeId: "", work: { $case: "resize", value: { capacityBytes } } }]
     : [];
-  if (lineageOf(home) === "") return { jobs: resize, recheckAtMs: Infinity };
-  const jobs = tx.volumeJobs.byOwner(home.id).filter(({ work }) => work?.$case === "replicate");
-  const moveTargetId = tx.volumeMoves
-    .bySource(home.nodeId)
-    .find(
-      ({ phase, volumes }) =>
-        phase > VolumeMove_Phase.PREPARING && phase < VolumeMove_Phase.STARTING && volumes.includes(home.name),
-    )?.targetNodeId;
-  const { nodeIds, recheckAtMs } = placeVolumeReplicas(tx, { home, options, jobs, moveTargetId }, stalls);
-  const work = {
-    $case: "replicate",
-    value: { lineage: lineageOf(home), epoch: servedEpochOf(tx, home), intervalMs, group: [] },
-  } as const;
-  const replicate = nodeIds.map((nodeId) => ({ ...own, nodeId, peerNodeId: home.nodeId, work }));
-  return { jobs: [...resize, ...replicate], recheckAtMs };
+  return [...resize, ...replicate.filter(({ ownerId }) => ownerId === home.id)];
 }

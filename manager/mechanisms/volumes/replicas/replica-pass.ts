@@ -15,10 +15,12 @@ import type { WriteTx } from "../../../persistence/store/tx.ts";
 import { ConversionSteps } from "../conversion/steps.ts";
 import { activateCopy, activationWrites } from "../epochs/activate.ts";
 import { awaitedReports } from "../epochs/conflicts.ts";
+import { type GroupFinder, groupFinder } from "../failover/group.ts";
 import { createJob } from "../jobs.ts";
 import { mayBeReturnedTo } from "../moves/protected-source.ts";
 import { continueCancellation } from "./cancel-failover.ts";
 import { type Source, desiredJobs, isVolumeReplicaJob, sourcesOf } from "./jobs.ts";
+import { type Replication, planReplication } from "./replication.ts";
 import { checkedTimeOf, mayGrow, pendingGrowthOf, sizeCheckFor, sizeCheckOf } from "./size-check.ts";
 import { copyChangeOf } from "../operations/sources.ts";
 import type { DesiredJob } from "./desired-job.ts";
@@ -27,6 +29,12 @@ import type { DesiredJob } from "./desired-job.ts";
 const RETRY_MS = 60_000;
 /** A change of one of these may affect any sized volume. */
 const SHARED_KINDS: ReadonlySet<string> = new Set(["node", "service", "cluster", "volumeMove"]);
+
+interface GroupRun extends TimedRun {
+  readonly groupOf: GroupFinder;
+  /** By the ID of each home. */
+  readonly done: Map<string, Replication>;
+}
 
 export class VolumeReplicaPass implements Pass {
   readonly name = "replicas";
@@ -50,19 +58,20 @@ export class VolumeReplicaPass implements Pass {
       if ((disk?.capacityBytes ?? 0) > 0 || this.#sized.has(name)) this.#dirty.add(name);
     } else if (event.kind === "volumeJob") {
       if (isVolumeReplicaJob(event.object) || this.#sized.has(event.object.volume))
-        this.#dirty.add(event.object.volume);
+        for (const name of groupOfJob(event.object)) this.#dirty.add(name);
     } else this.#isAllDirty ||= SHARED_KINDS.has(event.kind);
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number, stalls: Stalls): UnixMs | null {
     for (const [name, at] of this.#sized) if (this.#isAllDirty || at <= now) this.#dirty.add(name);
     this.#isAllDirty = false;
-    if (!visit(tx, this.#dirty, (name) => this.#volume(tx, name, { now, limit, stalls }))) return now;
+    const run = { now, limit, stalls, groupOf: groupFinder(tx), done: new Map<string, Replication>() };
+    if (!visit(tx, this.#dirty, (name) => this.#volume(tx, name, run))) return now;
     const times = [...this.#sized.values()].filter((at) => at !== Infinity);
     return earlier([...times, this.#conversions.run(tx, { now, limit })]);
   }
 
-  #volume(tx: WriteTx, name: string, run: TimedRun): StepResult {
+  #volume(tx: WriteTx, name: string, run: GroupRun): StepResult {
     const copies = tx.volumes.byName(name);
     if (copies.some(({ disk }) => (disk?.capacityBytes ?? 0) > 0)) this.#sized.set(name, Infinity);
     else this.#sized.delete(name);
@@ -75,15 +84,27 @@ export class VolumeReplicaPass implements Pass {
       if (!tx.fits(run.limit, [job])) return "full";
       tx.volumeJobs.remove(job.id);
     }
-    const isDone = sources.every((source) => this.#jobs(tx, source, run) && startLineage(tx, source, run));
+    const isDone = sources.every((source) => this.#group(tx, source, run) && startLineage(tx, source, run));
     return isDone ? copies.length : "full";
   }
 
+  /** The volumes of a failover group are placed together, once per run. Returns false if the transaction is full. */
+  #group(tx: WriteTx, source: Source, run: GroupRun): boolean {
+    const planned = run.done.get(source.home.id);
+    if (planned !== undefined) return this.#jobs(tx, source, planned, run);
+    const sources = run
+      .groupOf(source.home)
+      ?.homes.flatMap(({ id, name }) => sourcesOf(tx, name).filter(({ home }) => home.id === id));
+    const replication = planReplication(tx, sources ?? [source], run.stalls);
+    for (const { home } of replication.sources) run.done.set(home.id, replication);
+    return replication.sources.every((each) => this.#jobs(tx, each, replication, run));
+  }
+
   /** Returns false if the transaction is full. */
-  #jobs(tx: WriteTx, source: Source, { limit, now, stalls }: TimedRun): boolean {
+  #jobs(tx: WriteTx, source: Source, { jobs: replicate, recheckAtMs }: Replication, { limit, now }: Run): boolean {
     const { home } = source;
     const { id, name } = home;
-    const { jobs, recheckAtMs } = desiredJobs(tx, source, stalls);
+    const jobs = desiredJobs(tx, source, replicate);
     const stored = tx.volumeJobs.byOwner(id).filter(isVolumeReplicaJob);
     const kept = stored.filter((job) => retryTimeOf(job) > now && jobs.some((desired) => isSame(job, desired)));
     const abortsGrowth = stored.some((job) => !kept.includes(job) && mayGrow(job, home));
@@ -117,6 +138,10 @@ function startLineage(tx: WriteTx, { home, options }: Source, { limit, now }: Ru
   if (!tx.fits(limit, activationWrites(tx, home, activation))) return false;
   activateCopy(tx, home, activation);
   return true;
+}
+
+function groupOfJob({ volume, work }: NormalizedVolumeJob): readonly string[] {
+  return [volume, ...(work?.$case === "replicate" ? work.value.group : [])];
 }
 
 function isSame(job: NormalizedVolumeJob, desired: DesiredJob): boolean {

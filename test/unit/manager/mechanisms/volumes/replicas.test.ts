@@ -8,7 +8,8 @@ import { statusOf } from "../../../../../manager/lifecycle/volumes/status.ts";
 import { neededVolumes } from "../../../../../manager/mechanisms/dispatcher/volume-reports.ts";
 import { commitEvents } from "../../../../../manager/features/events/commit-events.ts";
 import { activateCopy } from "../../../../../manager/mechanisms/volumes/epochs/activate.ts";
-import { desiredJobs, sourcesOf } from "../../../../../manager/mechanisms/volumes/replicas/jobs.ts";
+import { planReplication } from "../../../../../manager/mechanisms/volumes/replicas/replication.ts";
+import { sourcesOf } from "../../../../../manager/mechanisms/volumes/replicas/jobs.ts";
 import { REPLACE_AFTER_MS } from "../../../../../manager/mechanisms/volumes/replicas/placement.ts";
 import { homeWarnings } from "../../../../../manager/mechanisms/volumes/warnings.ts";
 import { type Mount, NodeSpec_Availability, VolumePolicy } from "../../../../../proto/gen/specs.ts";
@@ -224,7 +225,10 @@ test("the volumes of one task are replicated to the same node and fail over toge
   assert.equal(cluster.first("db").nodeId, "b");
   const partial = running([replicated("data"), local("files")]);
   partial.lose("a");
-  assert.throws(() => partial.failover("data", { force: true }), /no complete replica of volume files, which the same/);
+  assert.throws(
+    () => partial.failover("data", { force: true }),
+    /no complete replica of volume files, which must stay/,
+  );
   assert.match(homeWarnings(partial.view, partial.service("db").spec).join(), /cannot fail over.* files/);
 });
 
@@ -295,9 +299,7 @@ test("replicas follow a move to their own node", () => {
   const desiredWith = (phase: VolumeMove_Phase): readonly string[] =>
     cluster.commit((tx) => {
       tx.volumeMoves.create(withMeta({ ...move, phase }));
-      const jobs = sourcesOf(tx, "data").flatMap(
-        (source) => desiredJobs(tx, source, cluster.stallClock.read(tx.atMs)).jobs,
-      );
+      const { jobs } = planReplication(tx, sourcesOf(tx, "data"), cluster.stallClock.read(tx.atMs));
       tx.volumeMoves.remove(move.id);
       return jobs.map(({ nodeId }) => nodeId);
     });
