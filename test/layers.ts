@@ -88,6 +88,7 @@ export const MANAGER_ORDER: readonly string[] = [
     "autoscale",
     "why",
     "volume-backups",
+    "volume-growth",
     "data-rollback",
     "trash",
     "one-off",

@@ -63,6 +63,8 @@ export function createVolumes(options: SubsystemOptions, events: EventBus, acces
     logger,
     onSized: async (sized) => {
       const { HistoryKeeper } = await import("../volume/btrfs/history/keeper.ts");
+      const { growthWatchers } = await import("../volume/btrfs/auto/watcher.ts");
+      sized.watchGrowth = growthWatchers({ ...access, sized, clock, random, logger }, signal);
       // It rejects only when the daemon stops.
       new HistoryKeeper({ ...access, sized, volumes, clock, random, logger }).run(signal).catch(() => undefined);
     },

@@ -12,8 +12,9 @@ import { retry } from "../../proto/base/retry.ts";
 import { printBytes } from "../../proto/base/units.ts";
 import type { ConvertWork } from "../../proto/gen/volume-jobs.ts";
 import { kindOf } from "./backends.ts";
+import { StagedTarget } from "./btrfs/auto/staged-target.ts";
+import { spaceOf } from "./btrfs/image.ts";
 import { createLive } from "./btrfs/live.ts";
-import { optionsOf } from "./btrfs/sized-volumes.ts";
 import { checkMountable } from "./copy-rules.ts";
 import type { LocalVolumes } from "./local.ts";
 import { DATA } from "./record.ts";
@@ -56,28 +57,35 @@ async function convert({ clock, volumes }: ConvertDeps, run: JobRun, work: Conve
   const { job, signal } = run;
   const { path, record } = copies.find(job.volume);
   const { name } = record;
-  const { capacityBytes } = optionsOf(work);
   checkNoStandalone(volumes, name);
-  const staged = await staging.staged(work.stagedId, { ...record, options: work.options });
-  const pool = await (await volumes.sized()).stagedPool(staged, signal);
+  const target = new StagedTarget(await volumes.sized(), work.stagedId, { ...record, options: work.options });
+  const { pool, staged } = await target.fit(0, signal);
   if (!(await pool.hasLive())) await createLive(pool, signal);
   await pool.mountData(signal);
   const tooSmall = (cause?: unknown): SwarmError =>
     new SwarmError(
       "ResourceExhausted",
-      `its files do not fit into ${printBytes(capacityBytes)} with room to spare: choose a larger size`,
+      `its files do not fit into ${printBytes(pool.capacityBytes)} with room to spare: choose a larger size`,
       { cause, reason: because("no-space") },
     );
-  const checkSpace = (needBytes: number): Promise<void> =>
-    needBytes > capacityBytes ? Promise.reject(tooSmall()) : Promise.resolve();
+  const checkSpace = async (needBytes: number): Promise<void> => {
+    await target.fit((await spaceOf(pool.dir)).usedBytes + needBytes, signal);
+    if (needBytes > pool.capacityBytes) throw tooSmall();
+  };
   const onProgress = (doneBytes: number): void => run.progress({ doneBytes });
   const request = { from: join(path, DATA), path: staged.path, room: { checkSpace }, what: `volume ${name}` };
   const copy = await openLocalCopy({ ...request, mayClone: false, onProgress }, signal);
   const fill = async (pass: () => Promise<void>): Promise<void> => {
-    await pass().catch((error: unknown) => {
-      throw isDiskFull(error) ? tooSmall(error) : error;
-    });
+    try {
+      await pass();
+    } catch (error) {
+      if (!isDiskFull(error)) throw error;
+      // The files have grown during the pass, or need more metadata than their sizes suggest.
+      if (await target.enlarge(signal)) return fill(pass);
+      throw tooSmall(error);
+    }
     await syncFileSystem(copy.mirror.data, signal);
+    await target.fit((await spaceOf(pool.dir)).usedBytes, signal);
     // A task that cannot write would fail on the new volume, also after a rollback.
     if (await pool.isNearlyFull()) throw tooSmall();
   };

@@ -3,12 +3,13 @@
 import type { Logger } from "../../proto/base/log.ts";
 import { checkDriverOptions, checkVolumeDriver, isPlugin } from "../../proto/model/volume/drivers.ts";
 import { FILE_LABEL } from "../../proto/model/volume/bound-file.ts";
+import { hasGrowthOption } from "../../proto/model/volume/sized.ts";
 import { ANONYMOUS_LABEL } from "../../proto/model/volume/volume.ts";
 import { isExternal } from "./backends.ts";
 import { VolumeCatalog } from "./catalog.ts";
 import { exists } from "./content.ts";
 import type { VolumePlugins } from "./plugins/plugins.ts";
-import { type VolumeRequest, checkSameDriver, mayBeOnPlugin } from "./request.ts";
+import { type VolumeRequest, type VolumeUse, checkSameDriver, mayBeOnPlugin } from "./request.ts";
 import type { SeedDeps } from "./seed.ts";
 import type { StagedCopies } from "./staging.ts";
 import type { StoredVolume } from "./types.ts";
@@ -26,7 +27,7 @@ interface EnsureDeps {
 /** Call it under the volume's lock. As in Docker, an existing volume keeps its labels and options. */
 export async function ensureVolume(
   deps: EnsureDeps,
-  { containerId, request }: { readonly request: VolumeRequest; readonly containerId: string },
+  { containerId, request }: { readonly request: VolumeRequest & Partial<VolumeUse>; readonly containerId: string },
   signal: AbortSignal,
 ): Promise<StoredVolume> {
   const { catalog, volumes } = deps;
@@ -59,14 +60,23 @@ export async function ensureVolume(
     ...(usedBy && { usedBy }),
     ...(slotMount !== undefined && { slotMount }),
   };
+  const awaitsLimit = request.stack !== undefined;
   if (seed !== undefined) {
     const { stageSeed } = await import("./seed.ts");
     const template = { ...fields, labels: { ...labels, ...(change && { [CHANGE_LABEL]: String(change.atMs) }) } };
-    return volumes.staging.createVolume((id) => stageSeed({ volumes }, { id, seed, template }, signal), signal);
+    return volumes.staging.createVolume(
+      (id) => stageSeed({ volumes }, { id, seed, template, awaitsLimit }, signal),
+      signal,
+    );
   }
   if (isPlugin(driver)) {
     checkDriverOptions(driver, options);
     return catalog.create({ ...fields, driver }, signal);
+  }
+  if (hasGrowthOption(options)) {
+    const { imageDirectoryBytes, withChosenSize } = await import("./btrfs/auto/first-size.ts");
+    const filling = { name, options, awaitsLimit, dataBytes: await imageDirectoryBytes(request.image, signal) };
+    return catalog.create({ ...fields, options: await withChosenSize(volumes.staging, filling) }, signal);
   }
   const owner = mayBeOnPlugin(request) ? await ownerOf(deps, name, signal) : undefined;
   return catalog.create(owner === undefined ? fields : { ...fields, driver: owner }, signal);

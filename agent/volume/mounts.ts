@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { VolumeTool } from "../../native/index.ts";
 import { hasReason, preconditionError } from "../../proto/base/errors.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
+import { hasGrowthOption } from "../../proto/model/volume/sized.ts";
 import { checkVolumeName } from "../../proto/model/volume/volume.ts";
 import { kindOf } from "./backends.ts";
 import type { SizedVolumes } from "./btrfs/sized-volumes.ts";
@@ -199,6 +200,10 @@ export class VolumeMounts {
       await this.#catalog.save({ ...record, copy: { ...record.copy, unusedSinceMs: undefined } });
     const backend = await this.#catalog.backends.of(record);
     await backend.mount(volume, signal);
+    if (kindOf(record) === "sized" && hasGrowthOption(record.options)) {
+      const growth = { use, volume: this.#catalog.find(name), save: this.#catalog.save.bind(this.#catalog) };
+      await (await import("./btrfs/auto/grow.ts")).growForFiles(await this.#deps.volumes.sized(), growth, signal);
+    }
     const mountpoint = await backend.mountFor?.(volume, containerId, signal);
     if (mountpoint !== undefined && mountpoint !== record.mountpoint)
       await this.#catalog.save({ ...record, mountpoint });

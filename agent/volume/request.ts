@@ -7,7 +7,14 @@ import { sha256Hex } from "../../proto/base/sha256.ts";
 import type { FilesChange, MountedImage } from "../../proto/gen/specs.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { isPlugin } from "../../proto/model/volume/drivers.ts";
-import { FAILOVER_OPTION, hasOnlySizedOptions, sizedOptions } from "../../proto/model/volume/sized.ts";
+import {
+  AUTO_SIZE,
+  FAILOVER_OPTION,
+  MAX_SIZE_OPTION,
+  hasGrowthOption,
+  hasOnlySizedOptions,
+  sizedOptions,
+} from "../../proto/model/volume/sized.ts";
 import { ANONYMOUS_LABEL, VOLUME_DRIVER } from "../../proto/model/volume/volume.ts";
 import type { VolumeRecord } from "./record.ts";
 import type { Origin } from "./refill.ts";
@@ -82,7 +89,10 @@ export function checkSameOptions(
 ): void {
   const meaningOf = (each: VolumeRequest["options"]): object =>
     (driver === undefined ? unlessInvalid(() => sizedOptions(each)) : undefined) ?? { ...each };
-  if (Object.keys(requested).length === 0 || isDeepStrictEqual(meaningOf(options), meaningOf(requested))) return;
+  // A volume that grows by itself no longer has the size that it was created with.
+  const grows = driver === undefined && hasGrowthOption(requested);
+  const same = grows ? { [MAX_SIZE_OPTION]: AUTO_SIZE, ...requested, size: options["size"] ?? "" } : requested;
+  if (Object.keys(requested).length === 0 || isDeepStrictEqual(meaningOf(options), meaningOf(same))) return;
   throw preconditionError(
     `volume ${name} already exists on this node with other options: use another name, or, to add a size or replicas, set them in the mount of its service`,
   );

@@ -6,10 +6,11 @@ import { assert } from "../../proto/base/assert.ts";
 import { isSwarmError, preconditionError, rewrap } from "../../proto/base/errors.ts";
 import type { MountedImage } from "../../proto/gen/specs.ts";
 import { LIST_LABEL, SEED_LABEL } from "../../proto/model/volume/directory.ts";
-import { sizedOptions } from "../../proto/model/volume/sized.ts";
+import { hasGrowthOption, sizedOptions } from "../../proto/model/volume/sized.ts";
 import { countContents } from "./backup/contents.ts";
 import { restoredVolume } from "./backup/manifest.ts";
 import type { RoomDeps } from "./backup/room.ts";
+import { type Filling, imageDirectoryBytes, withChosenSize } from "./btrfs/auto/first-size.ts";
 import { DATA } from "./record.ts";
 import { type VolumeSeed, checkStack } from "./request.ts";
 import type { JobHandler, StoredVolume, VolumeCopies, VolumeTemplate } from "./types.ts";
@@ -23,15 +24,21 @@ export interface SeedDeps {
 /** Returns the layers of a seed's image, which it fetches if needed. */
 export type FetchSeed = (seed: MountedImage, signal: AbortSignal) => Promise<readonly string[]>;
 
+interface Seeding extends Pick<Filling, "awaitsLimit"> {
+  readonly id: string;
+  readonly seed: VolumeSeed;
+  readonly template: VolumeTemplate;
+}
+
 /** Discards what an interrupted attempt left. The copy is on disk, but is not marked complete. */
 export async function stageSeed(
   { volumes }: SeedDeps,
-  { id, seed, template }: { readonly id: string; readonly seed: VolumeSeed; readonly template: VolumeTemplate },
+  { awaitsLimit, id, seed, template }: Seeding,
   signal: AbortSignal,
 ): Promise<StoredVolume> {
   const { staging } = volumes;
   const { files, layers, subpath } = seed;
-  const { labels, name, options } = template;
+  const { labels, name } = template;
   try {
     if (layers === undefined) throw preconditionError("the volume was removed while the task was being prepared");
     const list = await listOfSeed(layers[0] ?? "", signal);
@@ -39,6 +46,9 @@ export async function stageSeed(
       throw preconditionError('the last deploy sent only edits: restore a backup, or run "tsswarm up"');
     const sent = new Map(list.files);
     await staging.remove(id, signal);
+    const image = { layers, path: `/${subpath}` };
+    const dataBytes = hasGrowthOption(template.options) ? await imageDirectoryBytes(image, signal) : 0;
+    const options = await withChosenSize(staging, { ...template, dataBytes, awaitsLimit });
     const staged = await staging.staged(id, {
       name,
       options,
@@ -52,7 +62,7 @@ export async function stageSeed(
       for (const layer of layers)
         await staging.checkSpace((await countContents(layer, signal)).allocatedBytes, `volume ${name}`);
     const target = { data, beside: isSized ? data : staged.path, lasting: false, scratch: staging.temporary() };
-    await volumes.tool.fill(target, { layers, path: `/${subpath}` }, signal);
+    await volumes.tool.fill(target, image, signal);
     await syncFileSystem(data, signal);
     return staged;
   } catch (error) {

@@ -22,6 +22,7 @@ export * as stats from "./stats/feature.ts";
 export * as autoscale from "./autoscale/feature.ts";
 export * as why from "./why/feature.ts";
 export * as volumeBackups from "./volume-backups/feature.ts";
+export * as volumeGrowth from "./volume-growth/feature.ts";
 export * as dataRollback from "./data-rollback/feature.ts";
 export * as trash from "./trash/feature.ts";
 export * as oneOff from "./one-off/feature.ts";

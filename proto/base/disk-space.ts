@@ -9,13 +9,24 @@ import { because } from "./reason.ts";
 /** For directories, metadata and what the volume gains while it is copied. */
 const MARGIN = 1.05;
 
+type Counts = Pick<StatsFs, "bavail" | "bfree" | "blocks" | "bsize">;
+
+/** The largest copy that passes `checkSpace` and leaves the disk at most that full. */
+export function roomOnDisk(disk: Counts, percent: number): number {
+  return Math.floor(Math.min(bytesBefore(disk, percent), bytesBefore(disk, NEARLY_FULL_PERCENT) / MARGIN));
+}
+
+function bytesBefore({ bavail, bfree, blocks, bsize }: Counts, percent: number): number {
+  const used = blocks - bfree;
+  return Math.max(0, Math.floor(((used + bavail) * percent) / 100 - used) * bsize);
+}
+
 /** Throws ResourceExhausted if the copy would leave the disk nearly full, because the node then takes no new tasks. */
 export function checkSpace(
-  { bavail, bfree, blocks, bsize }: Pick<StatsFs, "bavail" | "bfree" | "blocks" | "bsize">,
+  disk: Counts,
   { needBytes, what }: { readonly needBytes: number; readonly what: string },
 ): void {
-  const used = blocks - bfree;
-  const roomBytes = Math.max(0, Math.floor(((used + bavail) * NEARLY_FULL_PERCENT) / 100 - used) * bsize);
+  const roomBytes = bytesBefore(disk, NEARLY_FULL_PERCENT);
   const withMargin = Math.ceil(needBytes * MARGIN);
   if (withMargin <= roomBytes) return;
   throw new SwarmError(

@@ -120,7 +120,7 @@ export const DATA_FROM: Feature = {
 export const AUTOMATIC_SIZES: Feature = {
   level: 5,
   what: "the volume option size=auto",
-  fields: [],
+  fields: ["VolumeJob.work.limitGrowth"],
   isUsedBy: ({ task }) => task?.container?.mounts.some(growsAutomatically) === true,
   otherwise: "refuse",
 };
@@ -163,6 +163,13 @@ export const FEATURES: readonly Feature[] = [
   // Each leader derives it again from Raft.
   { level: 5, what: "a manager's full disk", fields: ["Node.managerStatus.isDiskFull?"], otherwise: "store" },
   AUTOMATIC_SIZES,
+  // Nodes report it again.
+  {
+    level: 5,
+    what: "the growth of a volume",
+    fields: ["VolumeCopy.disk.growthLimitBytes?", "VolumeCopy.disk.growthObstacle?"],
+    otherwise: "store",
+  },
   // If an older manager drops them, a rollback with data only has less to choose its snapshots by.
   {
     level: 5,

@@ -78,6 +78,7 @@ export const DIRECTORIES: Readonly<Record<string, readonly string[]>> = {
   "manager/features/data-rollback": [...MANAGER, ...DATA],
   "manager/features/trash": [...MANAGER, ...DATA],
   "manager/features/volume-backups": [...MANAGER, ...DATA],
+  "manager/features/volume-growth": [...MANAGER, "volumes"],
   "manager/features/whatif": [...MANAGER, "maintenance"],
   "manager/features/why": [...MANAGER, ...DATA, "dashboard", "http"],
   "manager/lifecycle": EVERY_TASK,

@@ -5,7 +5,14 @@ import { type SwarmError, preconditionError } from "../../../proto/base/errors.t
 import { isStringRecord } from "../../../proto/base/json.ts";
 import type { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
-import { SIZED_OPTIONS, sizedOptions, storedOptions } from "../../../proto/model/volume/sized.ts";
+import {
+  AUTO_SIZE,
+  SIZED_OPTIONS,
+  hasGrowthOption,
+  sizedOptions,
+  storedOptions,
+  withGrowthLimit,
+} from "../../../proto/model/volume/sized.ts";
 import { ORIGIN_LABEL } from "../image-files.ts";
 import type { VolumeTemplate } from "../types.ts";
 
@@ -50,10 +57,13 @@ export function restoredVolume(
     ([key]) => name === manifest.name || ![STACK_LABEL, DIRECTORY_LABEL].includes(key),
   );
   const requested = onlySized(mount.options);
-  const options = { ...manifest.options, ...requested };
+  const inherited = "size" in requested ? withGrowthLimit(manifest.options, 0) : manifest.options;
+  const options: Record<string, string> = { ...inherited, ...requested };
   // Sizes only grow, so the data may need more than the mount says.
   const [saved = 0, wanted = 0] = [manifest.options, requested].map((each) => sizedOptions(each)?.capacityBytes);
-  if (saved > wanted) options["size"] = manifest.options["size"] ?? "";
+  // An automatic size is chosen again, because this node's disk may be smaller.
+  if (hasGrowthOption(inherited)) options["size"] = AUTO_SIZE;
+  else if (saved > wanted && options["size"] !== AUTO_SIZE) options["size"] = manifest.options["size"] ?? "";
   return { name, labels: { ...Object.fromEntries(labels), ...mount.labels }, options };
 }
 

@@ -9,6 +9,7 @@ import { because } from "../../../proto/base/reason.ts";
 import { printBytes } from "../../../proto/base/units.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { sizeOption, sizedOptions } from "../../../proto/model/volume/sized.ts";
+import { spaceFor, withChosenSize } from "../btrfs/auto/first-size.ts";
 import { RESIZED_BYTES_MIN } from "../btrfs/image.ts";
 import type { SizedPools } from "../btrfs/types.ts";
 import { DATA } from "../record.ts";
@@ -16,8 +17,6 @@ import type { StoredVolume, VolumeStaging, VolumeTemplate } from "../types.ts";
 import { countContents } from "./contents.ts";
 
 const STEP_BYTES = 64 * 2 ** 20;
-/** A file's metadata and the rest of its last block. */
-const ENTRY_BYTES = 4_096;
 const MARGIN = 1.1;
 
 type FillInPlace = (filling: Filling, signal: AbortSignal) => Promise<Filled | undefined>;
@@ -52,10 +51,9 @@ export interface Filled {
 /** Discards what an interrupted attempt left. Throws ResourceExhausted if the node's disk is too small. */
 export async function fillStaged(deps: RoomDeps, filling: Filling, signal: AbortSignal): Promise<Filled> {
   const { fill, needBytes, stagedId, template } = filling;
-  const capacityBytes = sizedOptions(template.options)?.capacityBytes;
-  if (capacityBytes !== undefined) {
+  if (sizedOptions(template.options) !== undefined) {
     const inPlace = filling.keepsHistory === true ? await (await deps.sized()).fillInPlace(filling, signal) : undefined;
-    return inPlace ?? fillSized(deps, { ...filling, capacityBytes }, signal);
+    return inPlace ?? fillSized(deps, await withSize(deps, filling), signal);
   }
   const { path } = await deps.staging.staged(stagedId, template);
   const dir = join(path, DATA);
@@ -65,6 +63,16 @@ export async function fillStaged(deps: RoomDeps, filling: Filling, signal: Abort
   if ((await fill(dir)) === "full") throw nodeIsFull(template);
   await syncFileSystem(dir, signal);
   return { dir, path, warnings: [] };
+}
+
+async function withSize(
+  { staging }: RoomDeps,
+  filling: Filling,
+): Promise<Filling & { readonly capacityBytes: number }> {
+  const { entries, keepsSize, needBytes, template } = filling;
+  const dataBytes = spaceFor({ bytes: needBytes, entries });
+  const options = await withChosenSize(staging, { ...template, dataBytes, awaitsLimit: keepsSize });
+  return { ...filling, template: { ...template, options }, capacityBytes: sizedOptions(options)?.capacityBytes ?? 0 };
 }
 
 /** Only an attempt shows whether a nearly full volume fits into its own size again. */
@@ -123,7 +131,7 @@ async function fillSized(
 
 /** The size of a file system that those files fit into. */
 export function sizeToHold({ bytes, entries }: Readonly<Record<"bytes" | "entries", number>>): number {
-  return (Math.ceil((bytes * MARGIN + entries * ENTRY_BYTES) / STEP_BYTES) + 1) * STEP_BYTES;
+  return (Math.ceil(spaceFor({ bytes: bytes * MARGIN, entries }) / STEP_BYTES) + 1) * STEP_BYTES;
 }
 
 function nodeIsFull({ name }: VolumeTemplate): SwarmError {

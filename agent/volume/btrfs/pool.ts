@@ -12,7 +12,9 @@ import { errorText, isSwarmError, unavailable } from "../../../proto/base/errors
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
+import type { GrowthObstacle } from "../../../proto/gen/volume-growth.ts";
 import { DATA, type PendingGrowth } from "../record.ts";
+import { ReplicaRoom } from "./auto/replica-room.ts";
 import {
   attachImage,
   growImage,
@@ -57,6 +59,11 @@ export class Pool {
   capacityBytes = 0;
   /** The room beyond that size for what restores have staged or replaced (in-place/room.ts). */
   lentBytes = 0;
+  /** Present while the volume grows by itself (auto/). It never rejects. */
+  growth: Promise<void> | undefined;
+  /** Set while it needs to grow by itself and cannot. */
+  growthObstacle: GrowthObstacle | undefined;
+  readonly replicaRoom: ReplicaRoom = new ReplicaRoom();
   /** Its directory in /sys/fs/btrfs, once it is attached. */
   sysfs = "";
   readonly #name: string;

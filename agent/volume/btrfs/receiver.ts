@@ -4,6 +4,7 @@ import { readdir } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import { unavailable } from "../../../proto/base/errors.ts";
+import { largestSizeOf } from "./auto/replica-room.ts";
 import { CONFINED_POOL, startStreaming } from "./commands.ts";
 import { keepOrDelete } from "./history/received.ts";
 import { RESIZED_BYTES_MIN, imageBytes, spaceOf } from "./image.ts";
@@ -43,7 +44,11 @@ export async function receive(pool: Pool, wire: Wire, request: ReceiveRequest, s
   const snapshots = await pool.snapshots();
   const parents = snapshots.filter(({ kind }) => kind !== "kept").slice(-OFFER_MAX);
   const newest = parents.findLast((each) => each.kind === "received" && each.epoch === epoch)?.uuid ?? "";
-  await wire.send({ uuids: parents.map(({ uuid }) => uuid), newest, needsList: storeList !== undefined }, signal);
+  const largestBytes = await largestSizeOf(pool.dir);
+  await wire.send(
+    { largestBytes, uuids: parents.map(({ uuid }) => uuid), newest, needsList: storeList !== undefined },
+    signal,
+  );
   const { isIncremental, list, uuid } = await wire.plan(signal);
   if (list !== undefined) await storeList?.(list);
   if (uuid === newest) return 0;

@@ -38,13 +38,16 @@ export async function serve(sized: SizedVolumes, job: VolumeJob, pipe: Duplex, s
   const send = async (until: AbortSignal): Promise<void> => {
     const { labels, options } = volume.record;
     const wire = new Wire(pipe, clock);
+    if (replicate !== undefined) wire.onRoom = (bytes) => pool.replicaRoom.note(peer, bytes);
     const { usedBytes } = await spaceOf(volume.path);
     const isReplicated = await sized.isReplicated(volume);
     await wire.send({ labels, options, lineage: copyOf(volume.record).lineage, usedBytes, isReplicated }, until);
     const intervalMs = replicate?.intervalMs ?? MOVE_GAP_MS;
     await sender.send(wire, { peer, epoch, isFinal, intervalMs, packList: () => packList(volume) }, until);
   };
-  await pool.use(send, AbortSignal.any([signal, sender.signal]));
+  await pool
+    .use(send, AbortSignal.any([signal, sender.signal]))
+    .finally(() => pool.replicaRoom.expectAt(peer, clock.monotonicMs() + (replicate?.intervalMs ?? 0)));
 }
 
 function checkSource(

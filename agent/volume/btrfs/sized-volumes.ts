@@ -8,7 +8,7 @@ import { defined } from "../../../proto/base/assert.ts";
 import { syncDirectory, writeAtomic } from "../../../proto/base/durable.ts";
 import { unavailable } from "../../../proto/base/errors.ts";
 import type { VolumeDisk } from "../../../proto/gen/volumes.ts";
-import { type SizedOptions, sizedOptions } from "../../../proto/model/volume/sized.ts";
+import { type SizedOptions, hasGrowthOption, sizedOptions } from "../../../proto/model/volume/sized.ts";
 import type { Filled, Filling } from "../backup/room.ts";
 import { exists, isEmpty } from "../content.ts";
 import { checkMountable, isSpare } from "../copy-rules.ts";
@@ -33,6 +33,8 @@ const REPLICATED = "replicated";
 export class SizedVolumes implements VolumeBackend {
   readonly isMounted = true;
   readonly deps: SizedDeps;
+  /** Called whenever a home that grows by itself is opened. */
+  watchGrowth: ((pool: Pool, name: string) => void) | undefined;
   /** By directory. */
   readonly #pools = new Map<string, Pool>();
   readonly #senders = new Map<string, { readonly sender: Sender; readonly stop: AbortController }>();
@@ -60,6 +62,7 @@ export class SizedVolumes implements VolumeBackend {
     }
     await pool.mountData(signal);
     await this.sender(volume, signal);
+    if (hasGrowthOption(volume.record.options)) this.watchGrowth?.(pool, volume.record.name);
   }
 
   mount(volume: StoredVolume, signal: AbortSignal): Promise<void> {
@@ -121,7 +124,9 @@ export class SizedVolumes implements VolumeBackend {
 
   async describe({ path, record }: StoredVolume): Promise<Partial<VolumeDisk>> {
     const { replicatedAtMs = 0, state } = copyOf(record);
-    const nearlyFull = !isSpare(record) && (await this.#pools.get(path)?.isNearlyFull()) === true;
+    const growthObstacle = this.#pools.get(path)?.growthObstacle;
+    const willGrow = hasGrowthOption(record.options) && growthObstacle === undefined;
+    const nearlyFull = !isSpare(record) && (await this.#pools.get(path)?.isNearlyFull()) === true && !willGrow;
     // The pool may not be mounted, and one broken volume must not fail the node's whole report.
     const snapshots = await this.#pools
       .get(path)
@@ -132,6 +137,7 @@ export class SizedVolumes implements VolumeBackend {
       ...optionsOf(record),
       replicatedAtMs: state === "replica" ? replicatedAtMs : 0,
       ...(nearlyFull && { nearlyFull }),
+      ...(nearlyFull && growthObstacle !== undefined && { growthObstacle }),
       ...(kept && { kept: { ids: Object.fromEntries(kept.map((each) => [each.epoch, idOf(each)])) } }),
     };
   }

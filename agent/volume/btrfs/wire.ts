@@ -25,6 +25,8 @@ export interface Hello {
 }
 
 export interface Offer {
+  /** The size that the target's disk lets it grow to. */
+  readonly largestBytes?: number;
   /** The snapshots that the target has. */
   readonly uuids: readonly string[];
   /** The one that it would promote, or empty. */
@@ -49,6 +51,8 @@ const IDLE_MS_MAX = 600_000;
 const NEWLINE = 10;
 
 export class Wire {
+  /** Gets the `largestBytes` of an offer. */
+  onRoom: ((largestBytes: number) => void) | undefined;
   readonly #pipe: Duplex;
   readonly #input: AsyncIterator<Buffer, undefined>;
   readonly #clock: Clock;
@@ -89,7 +93,8 @@ export class Wire {
   }
 
   async offer(signal: AbortSignal): Promise<Offer> {
-    const { needsList, newest, uuids } = await this.message(signal);
+    const { largestBytes, needsList, newest, uuids } = await this.message(signal);
+    if (typeof largestBytes === "number") this.onRoom?.(largestBytes);
     if (!Array.isArray(uuids) || uuids.length > OFFER_MAX || !uuids.every(isUuid)) throw malformed();
     if (newest !== "" && !isUuid(newest)) throw malformed();
     return { uuids, newest, needsList: needsList === true };

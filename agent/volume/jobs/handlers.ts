@@ -59,6 +59,7 @@ const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler
   expireLease: async ({ leases }) => (await leases.load()).handlers.expireLease,
   snapshot: async (deps) => (await import("../btrfs/history/release-job.ts")).snapshotHandler(deps),
   convert: async (deps) => (await import("../convert.ts")).convertHandler(deps),
+  limitGrowth: async ({ volumes }) => (await import("../btrfs/auto/grow.ts")).limitGrowthHandler(await volumes.sized()),
   resize: async ({ volumes }) => (await import("../btrfs/jobs.ts")).resizeHandler(await volumes.sized()),
 };
 

@@ -7,7 +7,7 @@ import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { sizedOptions } from "../../../proto/model/volume/sized.ts";
 import type { FillLimits } from "../../lifecycle/stacks/fill/plan.ts";
 import { requestedSpecs } from "./quotas/specs.ts";
-import { demandsOf } from "./quotas/volume-usage.ts";
+import { demandsOf } from "../../lifecycle/users/quotas/volume-usage.ts";
 import { checkTotal } from "./quotas/volumes.ts";
 import type { Review } from "./review.ts";
 import type { SpecChange } from "./service-change.ts";
@@ -34,9 +34,16 @@ export function checkFill(review: Review, { scrubs, stack, volumes }: DataFill, 
   const limits = fillLimitsOf(user, stack);
   if (!isScrubbed) limits.requireWaiver();
   if (user.spec.limits.volumeBytes === undefined) return;
-  const copies = volumes.flatMap(({ mount, name, nodeId }) => {
+  const copies = volumes.flatMap(({ from, mount, name, nodeId }) => {
     const options = sizedOptions(mount?.volumeOptions ?? {});
-    return options === undefined ? [] : { ...options, name, nodeIds: [nodeId], count: 1 };
+    if (options === undefined) return [];
+    const demand = { ...options, name, nodeIds: [nodeId], count: 1 };
+    if (options.growthLimitBytes === undefined) return demand;
+    // The node fits the copy to the data, of which only the size of its source is known.
+    const sourceBytes = Math.max(0, ...view.volumes.byName(from).map(({ disk }) => disk?.capacityBytes ?? 0));
+    if (sourceBytes === 0)
+      review.reject(`the user's volume size is limited, and ${from} has no size, so volume ${name} needs a stated one`);
+    return { ...demand, capacityBytes: Math.max(options.capacityBytes, sourceBytes) };
   });
   const demands = [...copies, ...requestedSpecs(changes).flatMap((spec) => demandsOf(view, spec))];
   checkTotal(review, demands, { fillsTrash: volumes.some(({ overwrites }) => overwrites) });

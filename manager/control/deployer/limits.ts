@@ -3,25 +3,21 @@
 
 import { sum } from "../../../proto/base/arrays.ts";
 import { printBytes, printCpus } from "../../../proto/base/units.ts";
-import { CronSchedule_Concurrency } from "../../../proto/gen/specs.ts";
 import {
   type NormalizedServiceSpec,
   type NormalizedTaskSpec,
   normalizeServiceSpec,
 } from "../../../proto/model/objects.ts";
 import { parseConstraint } from "../../../proto/model/service/constraint.ts";
-import { completionsOf, isJob, maxConcurrentOf, scheduleOf } from "../../../proto/model/service/mode.ts";
-import { updatePlanOf } from "../../../proto/model/service/update-plan.ts";
+import { isJob } from "../../../proto/model/service/mode.ts";
 import { specStillNeeded } from "../../../proto/model/service/working-spec.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { NOT_ON_MANAGERS } from "../../../proto/model/users/needs.ts";
 import { specAfterFailedDeploy } from "../../lifecycle/services/last-working.ts";
-import { RUNS_MAX } from "../../mechanisms/orchestrator/jobs/schedule.ts";
-import { meetsPlacement } from "../../../proto/model/service/placement.ts";
-import { peakReplicas } from "../../../proto/model/service/autoscale.ts";
 import { activeDeploymentSteps, isOnDownNode, serviceLabelsOf } from "../../persistence/store/lookups.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
+import { peakTasks } from "../../lifecycle/users/quotas/scope.ts";
 import type { Review } from "./review.ts";
 import { type SpecChange, isReduction, peakExtraTasks } from "./service-change.ts";
 
@@ -170,17 +166,4 @@ function currentUse(review: Review, measure: Measure): ReadonlyMap<string, numbe
 
 function useOf(view: ReadTx, spec: NormalizedServiceSpec | undefined, { perTask }: Measure): number {
   return spec === undefined ? 0 : peakTasks(view, spec) * perTask(spec.task);
-}
-
-/** The most tasks that the spec asks for at once. */
-export function peakTasks(view: ReadTx, spec: NormalizedServiceSpec): number {
-  const concurrent = maxConcurrentOf(spec);
-  // A global service counts at least once, because its constraints may match a node later.
-  const onNodes = (): number =>
-    Math.max(1, view.nodes.all().filter((node) => meetsPlacement(node, spec.task.placement)).length);
-  const tasks =
-    concurrent === undefined ? (peakReplicas(spec) ?? onNodes()) : Math.min(concurrent, completionsOf(spec) ?? 0);
-  if (isJob(spec)) return scheduleOf(spec)?.concurrency === CronSchedule_Concurrency.ALLOW ? tasks * RUNS_MAX : tasks;
-  const surges = [spec.update, spec.rollback].map(updatePlanOf).map((plan) => (plan.startFirst ? plan.parallelism : 0));
-  return tasks + Math.min(tasks, Math.max(...surges));
 }

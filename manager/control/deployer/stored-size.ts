@@ -6,7 +6,7 @@ import { printBytes } from "../../../proto/base/units.ts";
 import { ServiceSpec } from "../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { completionsOf } from "../../../proto/model/service/mode.ts";
-import { peakTasks } from "./limits.ts";
+import { peakTasks } from "../../lifecycle/users/quotas/scope.ts";
 import type { Review } from "./review.ts";
 import type { SpecChange } from "./service-change.ts";
 

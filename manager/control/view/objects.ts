@@ -197,6 +197,8 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
         "replicatedAtMs",
         "diverged",
         "nearlyFull",
+        "growthLimitBytes",
+        "growthObstacle",
       ],
       { kept: omitted },
     ),

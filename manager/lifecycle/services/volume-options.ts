@@ -2,8 +2,8 @@
 // only converts or grows the copy that a service is bound to.
 
 import { equalValues } from "../../../proto/base/equal.ts";
-import { preconditionError } from "../../../proto/base/errors.ts";
-import { printBytes } from "../../../proto/base/units.ts";
+import { invalid, preconditionError } from "../../../proto/base/errors.ts";
+import { parseBytes, printBytes } from "../../../proto/base/units.ts";
 import { Service } from "../../../proto/gen/objects.ts";
 import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import {
@@ -15,7 +15,7 @@ import {
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { isPlugin } from "../../../proto/model/volume/drivers.ts";
-import { sizeOption, sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
+import { AUTO_SIZE, MAX_SIZE_OPTION, sizeOption, sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
 import { rejectsMount } from "../../../proto/model/volume/storage.ts";
 import { withMounts } from "../../../proto/model/image/mounted-images.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
@@ -38,6 +38,7 @@ export function checkVolumeOptions(view: ReadTx, spec: NormalizedServiceSpec, be
     const earlier = earlierVolumeMounts(mount, before?.spec);
     if (!hasLocalOptions(mount) || earlier.some((each) => equalValues(each.volumeOptions, mount.volumeOptions)))
       continue;
+    checkMaxSize(mount);
     for (const use of convertibleUsesOf(view, service).filter((each) => each.mount === mount && isPlain(each.copy))) {
       checkVolumeStart(view, { kind: "conversion", volume: use.copy.name });
       const why = whyNotConvertible(view, use);
@@ -67,6 +68,14 @@ export function checkSomeoneConverts({ after: { service, view }, before, isCompl
         `${where(copy)} cannot get a size from service ${service.spec.name}: add the options to the single replica that writes to it, or ${ANOTHER}`,
       );
   }
+}
+
+/** Only a request is checked, because a volume that exists can be larger than its limit. */
+function checkMaxSize(mount: Mount): void {
+  const text = mount.volumeOptions[MAX_SIZE_OPTION] ?? AUTO_SIZE;
+  const { capacityBytes = 0 } = sizedOptionsOf(mount) ?? {};
+  if (capacityBytes > 0 && text !== AUTO_SIZE && parseBytes(text) < capacityBytes)
+    throw invalid(`option ${MAX_SIZE_OPTION} of volume ${mount.source} must be at least ${printBytes(capacityBytes)}`);
 }
 
 function whyIgnored(

@@ -5,7 +5,7 @@ import { type ListStackVolumesResponse, StackVolume, type StackVolumesRequest } 
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { specStillNeeded } from "../../../proto/model/service/working-spec.ts";
 import { isPrimary } from "../../../proto/model/volume/replica-health.ts";
-import { sizeOption } from "../../../proto/model/volume/sized.ts";
+import { sizeOption, withGrowthLimit } from "../../../proto/model/volume/sized.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
 import { isOnHost } from "../../../proto/model/volume/host-path.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
@@ -50,7 +50,7 @@ export function* listStackVolumes(view: ReadTx, selection: VolumeSelection): Gen
     const copy = copies.find(isPrimary) ?? copies[0];
     const sized = copy?.disk?.capacityBytes ? desiredOptionsOf(view, copy) : undefined;
     const options = sized && {
-      size: sizeOption(sized.capacityBytes),
+      ...withGrowthLimit({ size: sizeOption(sized.capacityBytes) }, copy?.disk?.growthLimitBytes ?? 0),
       ...(sized.replicas > 1 && {
         replicas: String(sized.replicas),
         "replica-interval": printDuration(sized.replicaIntervalMs),

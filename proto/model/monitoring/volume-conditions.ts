@@ -1,5 +1,6 @@
 // The conditions of backups, replicas and moves that raise alerts and that the dashboard lists as needing attention. Pure.
 
+import { GrowthObstacle } from "../../gen/volume-growth.ts";
 import type { UnixMs } from "../../base/clock.ts";
 import { isReason } from "../../base/reason.ts";
 import type { BackupDestination, BackupState } from "../../gen/backups.ts";
@@ -73,7 +74,22 @@ export function volumeFull(copies: readonly VolumeCopy[]): Finding {
   );
   if (full[0] === undefined) return "well";
   const hosts = full.map(({ hostname }) => hostname).join(", ");
-  return { objectName: full[0].name, reason: `raise its size option, or delete data from it on ${hosts}` };
+  return { objectName: full[0].name, reason: `${remedyFor(full[0])}, or delete data from it on ${hosts}` };
+}
+
+function remedyFor({ disk, hostname }: VolumeCopy): string {
+  switch (disk?.growthObstacle) {
+    case GrowthObstacle.DISK:
+      return `it cannot grow, because the disk of ${hostname} is almost full: free space there, move the volume`;
+    case GrowthObstacle.REPLICA_DISK:
+      return 'it cannot grow, because the disk of a replica is almost full (see "tsswarm volume ls --cluster"): free space there';
+    case GrowthObstacle.LIMIT:
+      return "it has grown to its limit: raise its option max-size or its deployer's --limit-volume-size";
+    case GrowthObstacle.ERROR:
+      return `it failed to grow: fix the error in the daemon's log on ${hostname}`;
+    default:
+      return "raise its size option";
+  }
 }
 
 export function replicaTrouble(volume: NamedVolume, now: UnixMs): Finding {

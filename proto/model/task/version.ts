@@ -2,7 +2,7 @@
 // differs, and the allocator gives a matching one the service's current published ports.
 
 import { equalValues } from "../../base/equal.ts";
-import type { PortConfig } from "../../gen/specs.ts";
+import type { Mount, PortConfig } from "../../gen/specs.ts";
 import type { NormalizedService, NormalizedTask, NormalizedTaskSpec } from "../objects.ts";
 import { pulledAnother } from "../image/first-pull.ts";
 import { obeysFirewall } from "../network/firewall.ts";
@@ -12,7 +12,7 @@ import { clusterAttachments } from "./networks.ts";
 import { TaskState } from "./state.ts";
 import { declaredMounts, isKeptVolume } from "../volume/anonymous.ts";
 import { boundFileVersion, isBoundFile } from "../volume/bound-file.ts";
-import { failsOver } from "../volume/sized.ts";
+import { MAX_SIZE_OPTION, failsOver, growsAutomatically } from "../volume/sized.ts";
 
 /** Whether the task can match the service's spec without being replaced. */
 export function isCurrentVersion(task: NormalizedTask, service: NormalizedService): boolean {
@@ -50,7 +50,7 @@ function isHostPort(port: PortConfig): boolean {
 }
 
 export function sameButPlacement(a: NormalizedTaskSpec, b: NormalizedTaskSpec): boolean {
-  return a === b || (equalValues(comparable(a), comparable(b)) && !needsRenaming(a, b));
+  return a === b || (equalValues(comparable(a, b), comparable(b, a)) && !needsRenaming(a, b));
 }
 
 /** A task without a stored container name is replaced for it only if services on its node may look for that name. */
@@ -60,10 +60,11 @@ function needsRenaming(...specs: readonly NormalizedTaskSpec[]): boolean {
 }
 
 /** Leaves out the settings that do not affect a running task, which are no reason to replace it. */
-function comparable(spec: NormalizedTaskSpec): object {
+function comparable(spec: NormalizedTaskSpec, other: NormalizedTaskSpec): object {
   const networks = spec.networks.map((attachment) => ({ ...attachment, driverOptions: undefined }));
   const mounts = declaredMounts(spec.container.mounts).map((mount) => ({
     ...mount,
+    volumeOptions: comparableOptions(mount, other),
     volumeShared: undefined,
     volumeSingleCopy: undefined,
     volumePerNode: undefined,
@@ -91,4 +92,12 @@ function comparable(spec: NormalizedTaskSpec): object {
     limits: spec.limits.inheritsPids === true ? { ...spec.limits, pids: 0, inheritsPids: undefined } : spec.limits,
     placement: spec.placement.follows,
   };
+}
+
+/** A volume changes between an automatic and a stated size while it is mounted. */
+function comparableOptions(mount: Mount, other: NormalizedTaskSpec): object {
+  const { size, [MAX_SIZE_OPTION]: _, ...rest } = mount.volumeOptions;
+  if (size === undefined) return mount.volumeOptions;
+  const both = [mount, ...other.container.mounts.filter(({ target }) => target === mount.target)];
+  return both.some(growsAutomatically) ? { ...rest, size: "" } : mount.volumeOptions;
 }

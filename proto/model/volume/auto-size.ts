@@ -1,8 +1,8 @@
 // Chooses the size of a volume with `size=auto`, when it is created and whenever it grows.
 
+import { AUTO_BYTES_MIN } from "./sized.ts";
+
 const MIB = 2 ** 20;
-/** The kernel cannot resize a file system to less. */
-export const AUTO_BYTES_MIN: number = 256 * MIB;
 export const AUTO_STEP_BYTES: number = 32 * MIB;
 const HEADROOM_BYTES_MAX = 1024 * MIB;
 /** An empty volume takes at most this share of the room, so that many fit on a small disk. */

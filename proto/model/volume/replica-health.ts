@@ -156,7 +156,8 @@ function healthOf<Copy extends VolumeCopy>(
   return { ...health, state: "outdated", message };
 }
 
-function requestedBy({ id, spec }: Service, copy: VolumeCopy): readonly SizedOptions[] {
+/** The options of the service's mounts of the copy, if it is the service's home. */
+export function requestedBy({ id, spec }: Service, copy: VolumeCopy): readonly SizedOptions[] {
   const { homeOf, name } = copy;
   if (spec === undefined || !homeOf.includes(spec.name)) return [];
   const service = { serviceId: id, serviceName: spec.name, serviceLabels: spec.labels };

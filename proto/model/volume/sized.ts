@@ -4,15 +4,17 @@
 import { type SwarmError, invalid, unlessInvalid } from "../../base/errors.ts";
 import { parseBytes, parseDuration, printBytes, printDuration } from "../../base/units.ts";
 import { type Mount, Mount_Type } from "../../gen/specs.ts";
-import { AUTO_BYTES_MIN } from "./auto-size.ts";
 
 type Options = Readonly<Record<string, string>>;
 
 /** These two belong to a service's mount. Volumes and backups do not store them. */
 export const FAILOVER_OPTION = "failover-max-loss";
 export const FAILOVER_GROUP_OPTION = "failover-group";
+/** It lets a volume grow by itself. A node stores `size=auto` as the real size and this option. */
+export const MAX_SIZE_OPTION = "max-size";
 export const SIZED_OPTIONS: readonly string[] = [
   "size",
+  MAX_SIZE_OPTION,
   "replicas",
   "replica-interval",
   FAILOVER_OPTION,
@@ -22,6 +24,8 @@ export const SIZED_OPTIONS: readonly string[] = [
 
 /** The value of `size` that lets the node choose it (auto-size.ts). */
 export const AUTO_SIZE = "auto";
+/** The kernel cannot resize a file system to less. */
+export const AUTO_BYTES_MIN: number = 256 * 2 ** 20;
 /** A little more than mkfs.btrfs needs. */
 export const CAPACITY_BYTES_MIN: number = 128 * 2 ** 20;
 /** Just under the largest file that ext4 can hold. */
@@ -67,8 +71,7 @@ export function sizedOptions(options: Options): SizedOptions | undefined {
     throw invalidOption({ key: "snapshots", text: snapshots }, "true or false");
   checkGroup(options);
   const stored = {
-    capacityBytes: size === AUTO_SIZE ? AUTO_BYTES_MIN : parseCapacity(size),
-    ...(size === AUTO_SIZE && { growthLimitBytes: CAPACITY_BYTES_MAX }),
+    ...parseSizes(size, options),
     replicas: replicas === undefined ? 1 : parseReplicas(replicas),
     replicaIntervalMs: interval === undefined ? REPLICA_INTERVAL_DEFAULT_MS : parseInterval(interval),
   };
@@ -95,7 +98,17 @@ export function takesSnapshots({ snapshots }: Options): boolean {
 
 /** Whether the mount lets its volume grow by itself. */
 export function growsAutomatically(mount: Mount): boolean {
-  return sizedOptionsOf(mount)?.growthLimitBytes !== undefined;
+  return hasGrowthOption(mount.volumeOptions) && sizedOptionsOf(mount) !== undefined;
+}
+
+export function hasGrowthOption(options: Options): boolean {
+  return options["size"] === AUTO_SIZE || MAX_SIZE_OPTION in options;
+}
+
+/** A limit of 0 makes the size fixed. */
+export function withGrowthLimit({ [MAX_SIZE_OPTION]: _, ...options }: Options, limitBytes: number): Options {
+  if (limitBytes === 0) return options;
+  return { ...options, [MAX_SIZE_OPTION]: limitBytes >= CAPACITY_BYTES_MAX ? AUTO_SIZE : sizeOption(limitBytes) };
 }
 
 /** Whether the mount requests automatic failover. */
@@ -132,11 +145,20 @@ export function sizeOption(bytes: number): string {
   return bytes % 2 ** 20 === 0 ? `${bytes / 2 ** 20}M` : String(bytes);
 }
 
-function parseCapacity(text: string): number {
+function parseSizes(size: string, options: Options): Pick<SizedOptions, "capacityBytes" | "growthLimitBytes"> {
+  const capacityBytes = size === AUTO_SIZE ? AUTO_BYTES_MIN : parseCapacity({ key: "size", text: size });
+  const text = options[MAX_SIZE_OPTION] ?? (size === AUTO_SIZE ? size : undefined);
+  if (text === undefined) return { capacityBytes };
+  const limitBytes = text === AUTO_SIZE ? CAPACITY_BYTES_MAX : parseCapacity({ key: MAX_SIZE_OPTION, text });
+  // A stated size or a restore can take a volume beyond its limit.
+  return { capacityBytes, growthLimitBytes: Math.max(capacityBytes, limitBytes) };
+}
+
+function parseCapacity({ key, text }: { readonly key: string; readonly text: string }): number {
   const bytes = unlessInvalid(() => parseBytes(text)) ?? 0;
   if (bytes >= CAPACITY_BYTES_MIN && bytes <= CAPACITY_BYTES_MAX) return bytes;
   const range = `from ${printBytes(CAPACITY_BYTES_MIN)} to ${printBytes(CAPACITY_BYTES_MAX)}`;
-  throw invalidOption({ key: "size", text }, `auto, or a size ${range}, such as 10G`);
+  throw invalidOption({ key, text }, `auto, or a size ${range}, such as 10G`);
 }
 
 function parseReplicas(text: string): number {

@@ -18,7 +18,7 @@ export function previews({ fail, seed }: World): Feature {
   const expired = new Set<string>();
   const deploy: Command = ({ control }) => {
     const name = `pr${expired.size}`;
-    const options = { volumeLabels: { [STACK_LABEL]: name }, volumeOptions: { size: "1G", replicas: "2" } };
+    const options = { volumeLabels: { [STACK_LABEL]: name }, volumeOptions: { size: "auto", replicas: "2" } };
     const spec = specOf(`${name}_db`, [singleCopy(`${name}_data`, options)], { labels: { exempt: "empty" } });
     const stack = { ...StackSpec.create({ name }), services: [{ ...StackService.create(), spec }] };
     return collectPages(control.deployStack(stackMessages(stack, { expiresMs: 5_000, timeoutMs: 20_000 }), LOCAL));

@@ -101,6 +101,7 @@ export class NodeDisk {
     else if (work?.$case === "activate") this.#activate(volume, work.value);
     else if (work?.$case === "remove") this.remove(volume);
     else if (work?.$case === "resize") this.#resize(volume, work.value.capacityBytes);
+    else if (work?.$case === "limitGrowth") this.#limitGrowth(volume, work.value.limitBytes);
     else if (work?.$case === "convert") this.#convert(volume, work.value);
     else if (work?.$case === "retire") this.#retire(volume, work.value);
     else if (work?.$case === "copy") this.#copy(this.pull(job, work.value), work.value);
@@ -177,6 +178,13 @@ export class NodeDisk {
       this.copies.set(name, { ...copy, details: { ...copy.details, capacityBytes } });
   }
 
+  #limitGrowth(name: string, limitBytes: number): void {
+    const copy = this.current(name);
+    const { growthLimitBytes: _, ...fixed } = copy.details;
+    const growthLimitBytes = Math.max(limitBytes, fixed.capacityBytes ?? 0);
+    this.copies.set(name, { ...copy, details: limitBytes === 0 ? fixed : { ...fixed, growthLimitBytes } });
+  }
+
   #convert(name: string, { final, options }: ConvertWork): void {
     const copy = this.current(name);
     if (!final || isSized(copy)) return;
@@ -232,7 +240,9 @@ export class NodeDisk {
 }
 
 function sizeOf(options: Options): Partial<VolumeDisk> {
-  return { ...sizedOptions(storedOptions(options)) };
+  const sized = sizedOptions(storedOptions(options));
+  // Like a deployer's volume, it waits for the leader's limit.
+  return { ...sized, ...(sized?.growthLimitBytes !== undefined && { growthLimitBytes: sized.capacityBytes }) };
 }
 
 function isSized({ details }: Copy): boolean {

@@ -7,7 +7,7 @@ import { tidyPool } from "../in-place/tidy.ts";
 import type { Pool } from "../pool.ts";
 import type { SizedVolumes } from "../sized-volumes.ts";
 import { SNAPSHOT_EVERY_MS } from "./retention.ts";
-import { isShort } from "./room.ts";
+import { WATCH_MS_MIN, WRITTEN_BYTES_PER_MS, isShort } from "./room.ts";
 import type { HistoryDeps } from "./take.ts";
 import { type Thinned, holdsSpace, makeRoom, measure, thinByOne } from "./thin.ts";
 import { groupsOf, isSnapshotted, takeTimedSnapshots } from "./timed.ts";
@@ -18,9 +18,6 @@ export interface KeeperDeps extends HistoryDeps {
 }
 
 const TICK_MS = 2_000;
-const WATCH_MS_MIN = 20;
-/** About as fast as a process can write to the page cache. Space is checked before this could use up the reserve. */
-const WRITTEN_BYTES_PER_MS = 2 * 2 ** 20;
 
 export class HistoryKeeper {
   readonly #deps: KeeperDeps;

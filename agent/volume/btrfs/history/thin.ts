@@ -28,6 +28,7 @@ const freeing = new WeakSet<Pool>();
 export async function thinByOne(deps: HistoryDeps, { pool, record }: Thinned, signal: AbortSignal): Promise<void> {
   // A snapshot may have been under way while the copy was retired.
   await dropAfterFailover(pool, record, signal);
+  await pool.growth;
   const moment = { nowMs: deps.clock.now(), isCurrent: copyOf(record).state !== "retired" };
   const count = allowedCount(await measure({ pool, record }));
   const choose = (entries: readonly HistoryEntry[]): readonly HistoryEntry[] =>
@@ -62,7 +63,11 @@ export async function makeRoom(deps: HistoryDeps, volume: Thinned, signal: Abort
   const thin = async (until: AbortSignal): Promise<void> => {
     // The writers' own deletions, or those of `thinByOne`, may be enough.
     await pool.editing.run(() => freed(deps, pool, until), until);
-    while (isShort(await measure(volume)) && (await remove(pool, half, until))) await freed(deps, pool, until);
+    const isStillShort = async (): Promise<boolean> => {
+      await pool.growth;
+      return isShort(await measure(volume));
+    };
+    while ((await isStillShort()) && (await remove(pool, half, until))) await freed(deps, pool, until);
   };
   const writers = (): readonly Writer[] => writersOf(containers(), record.name);
   await whileFrozen({ writers, clock, limitMs: FREEZE_MS_MAX }, thin, signal).catch((error: unknown) => {

@@ -20,7 +20,8 @@ import { isByDeployer, parseSeriesTag } from "../../../mechanisms/volumes/backup
 import { slotOfVolume } from "../../../mechanisms/volumes/backups/users.ts";
 import { Review, stackOf } from "../review.ts";
 import type { SpecChange } from "../service-change.ts";
-import { currentSpecs, requestedSpecs, slotCount } from "./specs.ts";
+import { currentSpecs, slotCount } from "../../../lifecycle/users/quotas/scope.ts";
+import { requestedSpecs } from "./specs.ts";
 
 /** The part that needs no repository, and so can run in the transaction. */
 export function checkBackupQuota(review: Review, changes: readonly SpecChange[]): void {

@@ -11,7 +11,7 @@ import { currentUser, resolveUser } from "../../../lifecycle/users/users.ts";
 import { taskTotals } from "../limits.ts";
 import { Review } from "../review.ts";
 import { backupTotal } from "./backups.ts";
-import { volumeTotal } from "./volumes.ts";
+import { volumeTotal } from "../../../lifecycle/users/quotas/total.ts";
 
 export async function getQuotaUse(deps: BackupDeps, { ref }: RefRequest, context: CallContext): Promise<QuotaUse> {
   const caller = limitedUser(context);

@@ -6,15 +6,22 @@ import { type Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { isWithin, templateFieldsOf } from "../../../../proto/model/task/template.ts";
 import { isGranted } from "../../../../proto/model/users/grants.ts";
-import { CAPACITY_BYTES_MIN, sizeOption, sizedOptionsOf } from "../../../../proto/model/volume/sized.ts";
+import {
+  CAPACITY_BYTES_MIN,
+  growsAutomatically,
+  sizeOption,
+  sizedOptionsOf,
+  withGrowthLimit,
+} from "../../../../proto/model/volume/sized.ts";
 import { isPerNode, isPerSlot } from "../../../../proto/model/volume/storage.ts";
 import { earlierVolumeMounts } from "../../../lifecycle/services/mounts.ts";
 import type { NewRestore } from "../../../mechanisms/volumes/backups/begin-restore.ts";
 import type { Review } from "../review.ts";
 import type { SpecChange } from "../service-change.ts";
-import { currentSpecs, requestedSpecs } from "./specs.ts";
-import { returningDemands, trashBytes } from "./trash.ts";
-import { type Demand, demandsOf, ownCopies, volumeBytes } from "./volume-usage.ts";
+import { requestedSpecs } from "./specs.ts";
+import { volumeTotal } from "../../../lifecycle/users/quotas/total.ts";
+import { trashBytes } from "../../../lifecycle/users/quotas/trash.ts";
+import { type Demand, demandsOf, ownCopies } from "../../../lifecycle/users/quotas/volume-usage.ts";
 
 export function checkVolumeQuota(review: Review, changes: readonly SpecChange[]): void {
   if (review.user.spec.limits.volumeBytes === undefined || changes.length === 0) return;
@@ -26,7 +33,10 @@ export function checkVolumeQuota(review: Review, changes: readonly SpecChange[])
       if (type !== Mount_Type.VOLUME || source === "") continue;
       if (earlierVolumeMounts(mount, before).some((had) => equalValues(had.volumeOptions, volumeOptions))) continue;
       const mayBePlain = plain.has(source) || isGranted(review.user, { kind: "volume", value: source });
-      const problem = whyUncountable(after, mount, mayBePlain);
+      const problem =
+        plain.has(source) && growsAutomatically(mount)
+          ? "needs a stated size for its conversion, such as size=10G; it can become size=auto afterwards"
+          : whyUncountable(after, mount, mayBePlain);
       if (problem !== undefined)
         review.about(`service ${after.name}`, () =>
           review.reject(`the user's volume size is limited, so volume ${source} ${problem}`),
@@ -60,7 +70,10 @@ export function restoreOptions(
   const fillsTrash = overwrite && (source?.data?.$case !== "snapshot" || source.data.value.volume !== volume);
   checkTotal(review, [{ name: volume, capacityBytes, replicas, nodeIds, count: 1 }], { fillsTrash });
   review.finish(`restore volume ${volume}`);
-  return { ...mount?.volumeOptions, size: sizeOption(capacityBytes), replicas: String(replicas) };
+  const options = { ...mount?.volumeOptions, size: sizeOption(capacityBytes), replicas: String(replicas) };
+  const grows = (sized ?? view.volumes.byName(volume)[0]?.disk)?.growthLimitBytes !== undefined;
+  // The leader raises the limit once the volume exists.
+  return withGrowthLimit(options, grows ? capacityBytes : 0);
 }
 
 function plainVolumes(review: Review): ReadonlySet<string> {
@@ -73,11 +86,6 @@ function whyUncountable({ mode }: NormalizedServiceSpec, mount: Mount, mayBePlai
   const isPerTask = templateFieldsOf(mount.source).some((field) => isWithin("Task.ID", field) || field === "Task.Name");
   const varies = isPerTask || isPerNode(mount) || (isPerSlot(mount) && mode.$case !== "replicated");
   return varies ? "needs a name that is fixed, or varies only by the slot of a replicated service" : undefined;
-}
-
-export function volumeTotal(review: Review, requested: readonly Demand[] = []): number {
-  const current = currentSpecs(review).flatMap((spec) => demandsOf(review.view, spec));
-  return volumeBytes(review, [...current, ...returningDemands(review), ...requested]) + trashBytes(review);
 }
 
 /**

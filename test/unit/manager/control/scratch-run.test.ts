@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { demandsOf, volumeBytes } from "../../../../manager/control/deployer/quotas/volume-usage.ts";
+import { demandsOf, volumeBytes } from "../../../../manager/lifecycle/users/quotas/volume-usage.ts";
 import { Review } from "../../../../manager/control/deployer/review.ts";
 import { keepScratchJobs } from "../../../../manager/features/one-off/scratch/jobs.ts";
 import { copiedVolumes } from "../../../../manager/features/one-off/scratch/mounts.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { volumeTotal } from "../../../../../manager/control/deployer/quotas/volumes.ts";
+import { volumeTotal } from "../../../../../manager/lifecycle/users/quotas/total.ts";
 import { Review } from "../../../../../manager/control/deployer/review.ts";
 import { endVolumeRestore } from "../../../../../manager/mechanisms/volumes/backups/restores.ts";
 import { UpdateClusterRequest } from "../../../../../proto/gen/control.ts";

@@ -6,12 +6,12 @@ import { Remover_Role as Role } from "../../../../proto/gen/trashed-volumes.ts";
 import { ownsStack } from "../../../../proto/model/users/permissions.ts";
 import { type VolumeItem, isVolumeItem, restoreFrom } from "../../../mechanisms/trash/items.ts";
 import { isRestoringVolume } from "../../../mechanisms/volumes/backups/restores.ts";
-import type { Review } from "../review.ts";
+import type { QuotaScope } from "./scope.ts";
 import type { Demand } from "./volume-usage.ts";
 
 /** Excludes the items that are being restored. */
-export function trashBytes(review: Review): number {
-  const { view } = review;
+export function trashBytes(scope: QuotaScope): number {
+  const { view } = scope;
   const isReturning = (item: VolumeItem): boolean => {
     const restore = restoreFrom(view, item) ?? view.volumeRestores.get(item.content.value.supersededBy);
     return restore !== undefined && isRestoringVolume(restore);
@@ -19,17 +19,17 @@ export function trashBytes(review: Review): number {
   // A replaced snapshot is within its volume, and takes no space of its own.
   const bytesOf = ({ content: { value } }: VolumeItem): number => (value.sizeBytes === 0 ? 0 : value.capacityBytes);
   return sum(
-    ownItems(review)
+    ownItems(scope)
       .filter((item) => !isReturning(item))
       .map(bytesOf),
   );
 }
 
 /** The volumes that the restores in progress will create from the trash. */
-export function returningDemands(review: Review): readonly Demand[] {
-  const items = ownItems(review);
+export function returningDemands(scope: QuotaScope): readonly Demand[] {
+  const items = ownItems(scope);
   return items.flatMap((item) => {
-    const restore = restoreFrom(review.view, item);
+    const restore = restoreFrom(scope.view, item);
     if (restore === undefined) return [];
     const { capacityBytes, nodeId } = item.content.value;
     const replicas = items.filter(
@@ -39,7 +39,7 @@ export function returningDemands(review: Review): readonly Demand[] {
   });
 }
 
-function ownItems({ user, view }: Review): readonly VolumeItem[] {
+function ownItems({ user, view }: QuotaScope): readonly VolumeItem[] {
   return view.trashItems
     .all()
     .filter(isVolumeItem)

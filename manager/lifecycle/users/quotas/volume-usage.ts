@@ -1,20 +1,20 @@
 // Adds up the sizes of a deployer's volumes: the copies that exist, and those that services and restores will create.
 
 import { sum } from "../../../../proto/base/arrays.ts";
+import type { Mount } from "../../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { meetsPlacement } from "../../../../proto/model/service/placement.ts";
 import { ownsStack } from "../../../../proto/model/users/permissions.ts";
+import { leastSizeBytes } from "../../../../proto/model/volume/auto-size.ts";
 import { isPrimary } from "../../../../proto/model/volume/replica-health.ts";
 import { type SizedOptions, sizedOptions, sizedOptionsOf } from "../../../../proto/model/volume/sized.ts";
 import { mountSourceForSlot } from "../../../../proto/model/volume/storage.ts";
-import { stackCopies } from "../../../lifecycle/stacks/volumes.ts";
+import { stackCopies } from "../../stacks/volumes.ts";
 import { liveServiceNamed } from "../../../persistence/store/lookups.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { ANY_SLOT, joiningSlot } from "../../../mechanisms/volumes/names.ts";
 import { affectsPlacement } from "../../../mechanisms/volumes/uses.ts";
-import { peakTasks } from "../limits.ts";
-import type { Review } from "../review.ts";
-import { slotCount } from "./specs.ts";
+import { type QuotaScope, peakTasks, slotCount } from "./scope.ts";
 
 /** Further slots are counted as if their volumes did not exist yet. */
 const SLOTS_NAMED_MAX = 256;
@@ -35,7 +35,7 @@ export function demandsOf(view: ReadTx, spec: NormalizedServiceSpec): readonly D
 
 function mountDemandsOf(view: ReadTx, spec: NormalizedServiceSpec): readonly Demand[] {
   return spec.task.container.mounts.flatMap((mount) => {
-    const options = sizedOptionsOf(mount);
+    const options = firstOptionsOf(mount);
     if (options === undefined) return [];
     const serviceId = liveServiceNamed(view, spec.name)?.id ?? spec.name;
     const nameOf = (slot: number): string =>
@@ -55,21 +55,29 @@ function mountDemandsOf(view: ReadTx, spec: NormalizedServiceSpec): readonly Dem
   });
 }
 
+/** A deployer's volume that grows by itself starts with the least size that holds its seed. */
+function firstOptionsOf(mount: Mount): SizedOptions | undefined {
+  const options = sizedOptionsOf(mount);
+  if (options?.growthLimitBytes === undefined) return options;
+  const seededBytes = Math.min(options.growthLimitBytes, leastSizeBytes(mount.volumeSeed?.files?.sizeBytes ?? 0));
+  return { ...options, capacityBytes: Math.max(options.capacityBytes, seededBytes) };
+}
+
 /** Includes the restores in progress. */
-export function volumeBytes(review: Review, requested: readonly Demand[]): number {
-  const restores = review.view.volumeJobs.all().flatMap(({ nodeId, volume, work }) => {
-    const isOwn = work?.$case === "restore" && ownsStack(review.user, work.value.stack);
+export function volumeBytes(scope: QuotaScope, requested: readonly Demand[]): number {
+  const restores = scope.view.volumeJobs.all().flatMap(({ nodeId, volume, work }) => {
+    const isOwn = work?.$case === "restore" && ownsStack(scope.user, work.value.stack);
     const options = isOwn ? sizedOptions(work.value.options) : undefined;
     return options === undefined ? [] : { ...options, name: volume, nodeIds: [nodeId], count: 1 };
   });
   const demands = Map.groupBy([...restores, ...requested], ({ name }) => name);
-  const copies = Map.groupBy(ownCopies(review), ({ name }) => name);
+  const copies = Map.groupBy(ownCopies(scope), ({ name }) => name);
   const names = new Set([...demands.keys(), ...copies.keys()]);
   return sum([...names].map((name) => bytesOf(copies.get(name) ?? [], demands.get(name) ?? [])));
 }
 
 /** If a record lacks the label, the name decides. */
-export function ownCopies({ names, user, view }: Review): readonly NormalizedVolumeCopy[] {
+export function ownCopies({ names, user, view }: QuotaScope): readonly NormalizedVolumeCopy[] {
   return stackCopies(view, { name: "", stack: "" }).filter(({ name, stack }) =>
     ownsStack(user, stack ?? names.stackOf(name)),
   );

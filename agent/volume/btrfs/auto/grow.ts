@@ -1,0 +1,97 @@
+// Changes the size and the limit of a volume that grows by itself.
+
+import { statfs } from "node:fs/promises";
+import { join } from "node:path";
+import type { ImageDirectory } from "../../../../native/index.ts";
+import { assert } from "../../../../proto/base/assert.ts";
+import { roomOnDisk } from "../../../../proto/base/disk-space.ts";
+import { leastSizeBytes } from "../../../../proto/model/volume/auto-size.ts";
+import { changedAtOf } from "../../../../proto/model/volume/directory.ts";
+import { withGrowthLimit } from "../../../../proto/model/volume/sized.ts";
+import { kindOf } from "../../backends.ts";
+import { isEmpty } from "../../content.ts";
+import { isSpare } from "../../copy-rules.ts";
+import { DATA, type VolumeRecord, copyOf } from "../../record.ts";
+import type { VolumeUse } from "../../request.ts";
+import type { JobHandler, LockedVolume, StoredVolume } from "../../types.ts";
+import { growVolume } from "../growth.ts";
+import { roomOf } from "../history/room.ts";
+import { spaceOf } from "../image.ts";
+import { borrowSomeRoom } from "../in-place/room.ts";
+import type { Pool } from "../pool.ts";
+import { type SizedVolumes, optionsOf } from "../sized-volumes.ts";
+import { imageDirectoryBytes } from "./first-size.ts";
+import { DISK_PERCENT_MAX, DISK_PERCENT_ROOMY, type Plan, type Usage, planGrowth } from "./plan.ts";
+
+export function growsByItself(record: VolumeRecord): boolean {
+  const isSizedHome = kindOf(record) === "sized" && copyOf(record).state === "active";
+  return isSizedHome && optionsOf(record).growthLimitBytes !== undefined;
+}
+
+export async function usageOf(pool: Pool): Promise<Usage> {
+  const { availableBytes } = await roomOf(pool, { isSpare: false });
+  return { availableBytes, capacityBytes: pool.capacityBytes };
+}
+
+export async function planFor(sized: SizedVolumes, pool: Pool, record: VolumeRecord): Promise<Plan> {
+  const { growthLimitBytes = 0, replicas } = optionsOf(record);
+  const disk = await statfs(pool.dir);
+  return planGrowth(await usageOf(pool), {
+    limitBytes: growthLimitBytes,
+    roomBytes: roomOnDisk(disk, DISK_PERCENT_MAX),
+    spareBytes: roomOnDisk(disk, DISK_PERCENT_ROOMY),
+    replicaBytes: pool.replicaRoom.leastBytes(sized.deps.clock.monotonicMs()) ?? (replicas > 1 ? undefined : Infinity),
+  });
+}
+
+/** Takes one step, if it is still due once the volume is locked. */
+export function growOnce(sized: SizedVolumes, pool: Pool, name: string, signal: AbortSignal): Promise<void> {
+  const grow = async ({ save, volume }: LockedVolume): Promise<void> => {
+    if (volume === undefined || sized.attached(volume) !== pool || !growsByItself(volume.record)) return;
+    const plan = await planFor(sized, pool, volume.record);
+    if (plan.kind !== "grow") return;
+    await growVolume(pool, { record: volume.record, save, toBytes: plan.toBytes }, signal);
+    // Otherwise the new size would only take over the room that a restore has borrowed.
+    await borrowSomeRoom(pool, signal);
+    sized.deps.logger.info("grew a volume", { volume: name, sizeBytes: plan.toBytes });
+  };
+  return sized.deps.copies.locked(name, grow, signal);
+}
+
+/** An image's files and a seed's edits are copied under the volume's lock, when it cannot grow. The caller holds that. */
+export async function growForFiles(
+  sized: SizedVolumes,
+  { save, use, volume }: Pick<LockedVolume, "save"> & { readonly volume: StoredVolume; readonly use: VolumeUse },
+  signal: AbortSignal,
+): Promise<void> {
+  const { path, record } = volume;
+  const { change, image, seed } = use;
+  const sources: ImageDirectory[] = [];
+  if (image !== undefined && (await isEmpty(join(path, DATA)))) sources.push(image);
+  if (seed?.layers !== undefined && (change?.atMs ?? 0) > changedAtOf(record))
+    sources.push({ layers: seed.layers, path: seed.subpath });
+  let bytes = 0;
+  for (const source of sources) bytes += await imageDirectoryBytes(source, signal);
+  if (bytes === 0) return;
+  const { capacityBytes, growthLimitBytes = 0 } = optionsOf(record);
+  const toBytes = Math.min(growthLimitBytes, leastSizeBytes((await spaceOf(path)).usedBytes + bytes));
+  if (toBytes > capacityBytes) await growVolume(await sized.pool(volume, signal), { record, save, toBytes }, signal);
+}
+
+export function limitGrowthHandler(sized: SizedVolumes): JobHandler {
+  const { copies } = sized.deps;
+  return {
+    async run({ job: { volume: name, work }, signal }) {
+      assert(work?.$case === "limitGrowth", "the job limits a growth");
+      const limit = async ({ save }: LockedVolume): Promise<void> => {
+        const { record } = copies.find(name);
+        // A replica takes its options from the home.
+        if (kindOf(record) !== "sized" || isSpare(record)) return;
+        await save({ ...record, options: withGrowthLimit(record.options, work.value.limitBytes) });
+        await sized.open(copies.find(name), signal);
+      };
+      await copies.locked(name, limit, signal);
+      return {};
+    },
+  };
+}
