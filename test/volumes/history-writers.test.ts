@@ -5,6 +5,7 @@ import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, after, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
+import { growthWatchers } from "../../agent/volume/btrfs/auto/watcher.ts";
 import { listHistory } from "../../agent/volume/btrfs/history/entries.ts";
 import { HistoryKeeper } from "../../agent/volume/btrfs/history/keeper.ts";
 import { takeSnapshots } from "../../agent/volume/btrfs/history/take.ts";
@@ -30,9 +31,9 @@ after(async () => {
   bed.remove();
 });
 
-async function runOn(t: TestContext, names: readonly string[], script: string, size = "128M") {
+async function runOn(t: TestContext, names: readonly string[], script: string, size = "128M", more = {}) {
   const mounts = names.map((source) =>
-    Mount.create({ type: Mount_Type.VOLUME, source, target: `/${source}`, volumeOptions: { size } }),
+    Mount.create({ type: Mount_Type.VOLUME, source, target: `/${source}`, volumeOptions: { size, ...more } }),
   );
   const container = await create(script, { container: { mounts } });
   t.after(() => container.remove({ force: true, volumes: true }));
@@ -106,3 +107,40 @@ for (const [size, writtenMiB] of [
     await until("done");
     assert.ok((await listHistory(poolOf(name))).every(({ kind }) => kind !== "release"));
   });
+
+async function growing(t: TestContext, name: string, script: string) {
+  const stop = new AbortController();
+  t.after(() => stop.abort());
+  sized.watchGrowth = growthWatchers(deps, stop.signal);
+  new HistoryKeeper(deps).run(stop.signal).catch(() => undefined);
+  const container = await runOn(t, [name], "exec sleep 600", "256M", { "max-size": "auto" });
+  const snapshot = (round: number) =>
+    takeSnapshots(
+      deps,
+      { homes: new Map([[name, poolOf(name)]]), id: `${round}`.padStart(12, "0"), kind: "release" },
+      NEVER,
+    );
+  const write = async (): Promise<void> => {
+    await exec(container, "sh", "-c", `cd /${name}; busybox rm -f done; ${script} && echo >done`);
+    assert.ok(readdirSync(volumes.dirOf(name)).includes("done"), "the write failed");
+  };
+  return { snapshot, write };
+}
+
+test("the smallest automatic volume grows under a writer at full speed, and keeps its history", async (t) => {
+  const { snapshot, write } = await growing(t, "import", "busybox dd if=/dev/zero of=file bs=1M count=1500");
+  await snapshot(0);
+  await write();
+  assert.ok((await listHistory(poolOf("import"))).some(({ kind }) => kind === "release"));
+});
+
+test("snapshots do not make an automatic volume grow without end", async (t) => {
+  const rewrite = "busybox dd if=/dev/zero of=file bs=1M count=100 conv=fsync";
+  const { snapshot, write } = await growing(t, "churn", rewrite);
+  for (let round = 0; round < 18; round++) {
+    await write();
+    await snapshot(round);
+  }
+  assert.ok(poolOf("churn").capacityBytes <= 1280 * 2 ** 20, String(poolOf("churn").capacityBytes));
+  assert.ok((await listHistory(poolOf("churn"))).length >= 2);
+});

@@ -1,5 +1,6 @@
 // Deletes a volume's snapshots: one at a time as they expire or space runs short, and at once before it is full.
 
+import { abortable } from "../../../../proto/base/abort.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { isSpare } from "../../copy-rules.ts";
 import { type VolumeRecord, copyOf } from "../../record.ts";
@@ -28,7 +29,7 @@ const freeing = new WeakSet<Pool>();
 export async function thinByOne(deps: HistoryDeps, { pool, record }: Thinned, signal: AbortSignal): Promise<void> {
   // A snapshot may have been under way while the copy was retired.
   await dropAfterFailover(pool, record, signal);
-  await pool.growth;
+  await grown(pool, signal);
   const moment = { nowMs: deps.clock.now(), isCurrent: copyOf(record).state !== "retired" };
   const count = allowedCount(await measure({ pool, record }));
   const choose = (entries: readonly HistoryEntry[]): readonly HistoryEntry[] =>
@@ -64,7 +65,7 @@ export async function makeRoom(deps: HistoryDeps, volume: Thinned, signal: Abort
     // The writers' own deletions, or those of `thinByOne`, may be enough.
     await pool.editing.run(() => freed(deps, pool, until), until);
     const isStillShort = async (): Promise<boolean> => {
-      await pool.growth;
+      await grown(pool, until);
       return isShort(await measure(volume));
     };
     while ((await isStillShort()) && (await remove(pool, half, until))) await freed(deps, pool, until);
@@ -78,6 +79,11 @@ export async function makeRoom(deps: HistoryDeps, volume: Thinned, signal: Abort
 
 export function measure({ pool, record }: Thinned): Promise<Room> {
   return roomOf(pool, { isSpare: isSpare(record) });
+}
+
+/** A growth that is under way may save the snapshots. It waits for the volume's lock, whose holder may abort this. */
+async function grown({ growth }: Pool, signal: AbortSignal): Promise<void> {
+  if (growth !== undefined) await abortable(growth, signal);
 }
 
 function thinnable(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
