@@ -13,7 +13,6 @@ import { printBytes } from "../../proto/base/units.ts";
 import type { ConvertWork } from "../../proto/gen/volume-jobs.ts";
 import { kindOf } from "./backends.ts";
 import { StagedTarget } from "./btrfs/auto/staged-target.ts";
-import { spaceOf } from "./btrfs/image.ts";
 import { createLive } from "./btrfs/live.ts";
 import { checkMountable } from "./copy-rules.ts";
 import type { LocalVolumes } from "./local.ts";
@@ -59,7 +58,7 @@ async function convert({ clock, volumes }: ConvertDeps, run: JobRun, work: Conve
   const { name } = record;
   checkNoStandalone(volumes, name);
   const target = new StagedTarget(await volumes.sized(), work.stagedId, { ...record, options: work.options });
-  const { pool, staged } = await target.fit(0, signal);
+  const { pool, staged } = await target.open(signal);
   if (!(await pool.hasLive())) await createLive(pool, signal);
   await pool.mountData(signal);
   const tooSmall = (cause?: unknown): SwarmError =>
@@ -69,7 +68,7 @@ async function convert({ clock, volumes }: ConvertDeps, run: JobRun, work: Conve
       { cause, reason: because("no-space") },
     );
   const checkSpace = async (needBytes: number): Promise<void> => {
-    await target.fit((await spaceOf(pool.dir)).usedBytes + needBytes, signal);
+    await target.fitMore(needBytes, signal);
     if (needBytes > pool.capacityBytes) throw tooSmall();
   };
   const onProgress = (doneBytes: number): void => run.progress({ doneBytes });
@@ -85,7 +84,7 @@ async function convert({ clock, volumes }: ConvertDeps, run: JobRun, work: Conve
       throw tooSmall(error);
     }
     await syncFileSystem(copy.mirror.data, signal);
-    await target.fit((await spaceOf(pool.dir)).usedBytes, signal);
+    await target.fitMore(0, signal);
     // A task that cannot write would fail on the new volume, also after a rollback.
     if (await pool.isNearlyFull()) throw tooSmall();
   };
