@@ -90,7 +90,8 @@ export class StandbyOrders {
   beginTransfer(volume: string, epoch: number): () => void {
     const { board, book, bootMs } = this.#deps;
     const begun = [...book.standbys.values()].flatMap(({ id, volumes }) => {
-      const index = volumes.findIndex((each) => each.name === volume && each.epoch === epoch);
+      // A lease outlasts the new epoch that a failed move gives its home.
+      const index = volumes.findIndex((each) => each.name === volume && each.epoch <= epoch);
       if (index < 0) return [];
       const { clockId = "", sentMs = 0 } = board.ledger(id).read()?.latest ?? {};
       return { id, index, stamp: { clockId, sentMs, atMs: bootMs() } };

@@ -3,7 +3,6 @@
 import type { UnixMs } from "../../../../proto/base/clock.ts";
 import type { LostWrites, VolumeProtection } from "../../../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
-import { epochOf } from "../../../../proto/model/volume/epoch.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { isHome } from "../copies.ts";
 import type { Promotion } from "../replicas/promotion.ts";
@@ -11,7 +10,8 @@ import type { Promotion } from "../replicas/promotion.ts";
 export function lostBy({ replica, source }: Promotion, protection: VolumeProtection, now: UnixMs): LostWrites {
   const fromMs = replica.disk?.replicatedAtMs ?? 0;
   const { group, maxLossMs, standbyHostname } = protection;
-  const epoch = epochOf(source);
+  // A home that was waiting to be unsealed never got its latest epoch.
+  const epoch = source.disk?.epoch ?? 0;
   return { fromMs, toMs: fromMs + maxLossMs, failedOverAtMs: now, standbyHostname, epoch, snapshotId: "", group };
 }
 

@@ -15,7 +15,7 @@ import { FAILOVER_OPTION } from "../../../../proto/model/volume/sized.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { whyWritersUnknown } from "../epochs/conflicts.ts";
-import { isPausedByMove, servedEpochOf } from "../moves/protected-source.ts";
+import { isPausedByMove, leasedEpochOf } from "../moves/protected-source.ts";
 import { copyChangeOf } from "../operations/sources.ts";
 import { desiredOptionsOf } from "../replicas/desired.ts";
 import type { DesiredJob } from "../replicas/desired-job.ts";
@@ -106,8 +106,8 @@ function planLease(tx: GatedTx, { homes }: FailoverGroup, standby: NormalizedNod
   // loss changes.
   const work = {
     ...(isAbsent && stored !== undefined ? stored : desired),
-    epoch: servedEpochOf(tx, owner),
-    others: others.map((home) => ({ name: home.name, epoch: servedEpochOf(tx, home) })),
+    epoch: leasedEpochOf(tx, owner),
+    others: others.map((home) => ({ name: home.name, epoch: leasedEpochOf(tx, home) })),
   };
   const isSame = lease?.ownerId === owner.id && equalValues(stored, work);
   const stays = isSame && !isFinished(lease) && (isAbsent || (lease.nodeId === standby?.id && !isRevoked(tx, lease)));

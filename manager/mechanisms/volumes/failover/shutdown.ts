@@ -53,11 +53,6 @@ export function nextShutdownMove(
   return { ...move, drain: false, triedNodeIds: [...failed.triedNodeIds, failed.targetNodeId], error: failed.error };
 }
 
-/** Whether the home's host is shutting down, and only a failover can take the volume to another node. */
-export function isLeavingWithoutMove(tx: ReadTx, { name, protection }: NormalizedVolumeCopy): boolean {
-  return protection?.shuttingDown === true && copyChangeOf(tx, name) === undefined;
-}
-
 /** Whether a node that is shutting down should leave its tasks to such a move, which may not have been created yet. */
 export function awaitsShutdownMove(tx: ReadTx, node: NormalizedNode): boolean {
   return (

@@ -23,9 +23,20 @@ export function isPausedByMove(tx: ReadTx, home: NormalizedVolumeCopy): boolean 
   return isPaused && leaseOf(tx, home)?.armed === true;
 }
 
-/** The epoch of the home's lease and replicate jobs. An activation that unseals it counts only once it is on disk. */
+/** The epoch of the home's replicate jobs. An activation that unseals it counts only once it is on disk. */
 export function servedEpochOf(tx: ReadTx, home: NormalizedVolumeCopy): number {
   return isPausedByMove(tx, home) ? (home.disk?.epoch ?? 0) : epochOf(home);
+}
+
+/**
+ * The epoch in the home's lease. Unsealing changes no data, and the standby of a short lease also counts the transfers of
+ * later epochs. So an armed one keeps its epoch, because replacing it would interrupt the protection.
+ */
+export function leasedEpochOf(tx: ReadTx, home: NormalizedVolumeCopy): number {
+  const lease = leaseOf(tx, home);
+  const work = lease?.armed === true && lease.work?.$case === "lease" ? lease.work.value : undefined;
+  if (work?.isShort !== true || home.activation?.stagedId !== "") return servedEpochOf(tx, home);
+  return work.others.find(({ name }) => name === home.name)?.epoch ?? work.epoch;
 }
 
 /** Whether a committed move may still return to this copy, which therefore keeps its armed lease and its jobs. */

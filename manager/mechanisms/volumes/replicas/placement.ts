@@ -105,8 +105,7 @@ function ruled(tx: ReadTx, volume: Replicated): Ruled {
   const rule = ruleOf(tx, home);
   const isTargetComplete = moveTargetId !== undefined && isComplete(tx, home, moveTargetId);
   // A lease needs replication until the move has ended. The node receives the two kinds of transfer in turn.
-  const keepsTarget =
-    isTargetComplete && options.maxLossMs !== undefined && jobs.some(({ nodeId }) => nodeId === moveTargetId);
+  const keepsTarget = isTargetComplete && options.maxLossMs !== undefined;
   const desired = Math.max(0, options.replicas - (isTargetComplete && !keepsTarget ? 2 : 1));
   const usable = jobs.filter(({ nodeId }) => (keepsTarget || nodeId !== moveTargetId) && mayReceive(tx, rule, nodeId));
   return { ...volume, rule, desired, usable };

@@ -7,15 +7,11 @@ import { lineageOf } from "../../../../proto/model/volume/epoch.ts";
 import { effectiveIntervalMs } from "../../../../proto/model/volume/sized.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
-import { isLeavingWithoutMove } from "../failover/shutdown.ts";
 import { type GatedTx, supportsGroups } from "../failover/support.ts";
 import { servedEpochOf } from "../moves/protected-source.ts";
 import type { DesiredJob } from "./desired-job.ts";
 import type { Source } from "./jobs.ts";
 import { type Replicated, isComplete, placeVolumeReplicas } from "./placement.ts";
-
-/** A host that shuts down waits until the standby has its last writes, which must not take a whole interval. */
-const LAST_WRITES_INTERVAL_MS = 2_000;
 
 export interface Replication {
   readonly sources: readonly Source[];
@@ -28,9 +24,7 @@ export interface Replication {
 export function planReplication(tx: GatedTx, sources: readonly Source[], stalls: Stalls): Replication {
   const volumes = sources.filter(({ home }) => lineageOf(home) !== "").map((source) => replicated(tx, source));
   const { placed, recheckAtMs } = placeVolumeReplicas(tx, volumes, stalls);
-  const intervalMs = sources.some(({ home }) => isLeavingWithoutMove(tx, home))
-    ? LAST_WRITES_INTERVAL_MS
-    : Math.min(...sources.map(({ options }) => effectiveIntervalMs(options)));
+  const intervalMs = Math.min(...sources.map(({ options }) => effectiveIntervalMs(options)));
   const jobs = [...Map.groupBy(placed, ({ nodeId }) => nodeId)].flatMap(([nodeId, onNode]) => {
     // A first transfer may take long, so a volume makes it alone, and the other replicas stay fresh meanwhile.
     const complete = onNode.flatMap(({ home }) => (isComplete(tx, home, nodeId) ? home.name : []));

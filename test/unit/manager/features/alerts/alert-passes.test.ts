@@ -127,7 +127,7 @@ test("containers that are lost with their hosts are no crash loop", async () => 
   for (let outage = 0; outage < 4; outage += 1) {
     assert.deepEqual(told(cluster, 120), []);
     for (const task of fake.running("s")) {
-      const status = { ...task.status, state: TaskState.FAILED, why: because("container-lost") };
+      const status = { ...task.status, state: TaskState.FAILED, error: "lost", why: because("container-lost") };
       fake.commit((tx) => tx.tasks.update({ ...task, status, endedAtMs: fake.nowMs }));
     }
   }

@@ -3,16 +3,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { cancelVolumeMove, startMove } from "../../../../../../manager/lifecycle/volumes/move.ts";
+import { isLease } from "../../../../../../manager/mechanisms/volumes/failover/leases.ts";
 import { VolumeMove_Phase } from "../../../../../../proto/gen/volume-moves.ts";
 import { VolumeDisk_State } from "../../../../../../proto/gen/volumes.ts";
+import { VERSION } from "../../../../../../proto/model/levels.ts";
 import type { EpochCluster } from "../../../../../support/clusters/epoch-cluster.ts";
-import { protectedCluster } from "./cluster.ts";
+import { arm, protectedCluster } from "./cluster.ts";
 
 const { COPYING, FINISHING, PREPARING, STARTING, STOPPING } = VolumeMove_Phase;
 
 /** Moves the volume from a, and stops in the phase. In the final copy, the source has reported its seal. */
-function movingTo(nodeRef: string, phase: VolumeMove_Phase): EpochCluster {
-  const cluster = protectedCluster();
+function movingTo(nodeRef: string, phase: VolumeMove_Phase, cluster = protectedCluster()): EpochCluster {
   cluster.commit((tx) => startMove(tx, { name: "data", nodeRef, fromRef: "" }, "move"));
   for (let round = 0; cluster.run(), cluster.view.volumeMoves.get("move")?.phase !== phase; round += 1) {
     assert.ok(round < 50, `the move reaches phase ${phase}`);
@@ -66,4 +67,28 @@ test("a source that is lost before a failed move has unsealed it fails over", ()
       cluster.run();
       assert.equal(lose(cluster, "a"), "b", `to ${target} in phase ${phase}`);
     }
+});
+
+test("an old replica on the target does not displace the standby", () => {
+  const cluster = protectedCluster();
+  cluster.setDisk("c.data", { ...cluster.disks.get("b.data") });
+  cluster.settle();
+  assert.equal(lose(movingTo("c", STOPPING, cluster), "a"), "b");
+});
+
+test("a short lease outlasts the new epoch of a failed move", () => {
+  const cluster = protectedCluster();
+  for (const id of ["a", "b", "c"])
+    cluster.changeNode(id, (node) => ({ ...node, description: { ...node.description, engineVersion: VERSION } }));
+  cluster.settle();
+  const lease = arm(cluster).view.volumeJobs.all().find(isLease);
+  assert.partialDeepStrictEqual(lease, { armed: true, work: { value: { isShort: true } } });
+  const epoch = cluster.disks.get("a.data")?.epoch ?? assert.fail();
+  movingTo("c", FINISHING, cluster).commit((tx) => cancelVolumeMove(tx, { name: "data", fromRef: "" }));
+  cluster.settle();
+  assert.ok((cluster.disks.get("b.data")?.epoch ?? 0) > epoch);
+  assert.deepEqual(
+    [cluster.view.volumeJobs.all().find(isLease), cluster.view.volumes.get("a.data")?.protection?.problem],
+    [lease, ""],
+  );
 });

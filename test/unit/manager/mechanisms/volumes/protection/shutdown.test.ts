@@ -46,16 +46,13 @@ test("if the standby is lost before or during the handover, the volume moves to 
   }
 });
 
-test("if no move is possible, the standby fetches the last writes at once and takes over when the host is gone", () => {
+test("if no move is possible, the standby takes over when the host is gone", () => {
   const cluster = protectedCluster();
   cluster.updateService("db", (spec) => ({ ...spec, minAvailable: 1 }));
   cluster.settle();
   shutDown(arm(cluster), "a");
   cluster.settle();
-  const intervals = cluster.view.volumeJobs
-    .all()
-    .flatMap(({ work }) => (work?.$case === "replicate" ? work.value.intervalMs : []));
-  assert.deepEqual([intervals, cluster.view.volumeMoves.count(), isHeld(cluster, "a")], [[2_000], 0, false]);
+  assert.deepEqual([cluster.view.volumeMoves.count(), isHeld(cluster, "a")], [0, false]);
   cluster.lose("a");
   cluster.settle();
   cluster.settle(30_000);
