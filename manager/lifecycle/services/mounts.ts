@@ -7,21 +7,42 @@ import { earlierImageMount, withMounts } from "../../../proto/model/image/mounte
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { withMappedBinds } from "../../../proto/model/volume/docker-paths.ts";
 import { canDeclareSharing, isShareable, withSharingOf } from "../../../proto/model/volume/sharing.ts";
-import { hasPlainStorage } from "../../../proto/model/volume/sized.ts";
+import { failsOver, hasPlainStorage } from "../../../proto/model/volume/sized.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 import { currentCopies } from "../../mechanisms/volumes/backups/source.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { failoverOptions } from "../../../proto/model/volume/stack-failover.ts";
 
 export function withEffectiveMounts(
   requested: NormalizedServiceSpec,
   before: NormalizedServiceSpec | undefined,
 ): NormalizedServiceSpec {
   const { container } = requested.task;
-  const mounts = withMappedBinds(container, before?.task.container);
+  const mounts = withMappedBinds(container, before?.task.container).map((mount) =>
+    withFailoverOf(mount, { before, requested }),
+  );
   return withMounts(
     requested,
     mounts.map((mount) => withSharingOf(withVolumeStack(mount, before), before?.task.container.mounts ?? [])),
   );
+}
+
+/** `docker stack deploy` ignores x-tsswarm, so it sends the file's mounts without the options of the kept setting. */
+function withFailoverOf(
+  mount: Mount,
+  {
+    before,
+    requested,
+  }: { readonly before: NormalizedServiceSpec | undefined; readonly requested: NormalizedServiceSpec },
+): Mount {
+  const { failover, labels } = requested;
+  if (failover === undefined || failsOver(mount) || !hasPlainStorage(mount)) return mount;
+  // A stack file declares that a volume leaves the protection by giving each node its own.
+  if (mount.volumePerNode === true) return mount;
+  if (mount.type !== Mount_Type.VOLUME || !earlierVolumeMounts(mount, before).some(failsOver)) return mount;
+  const setting = { ...failover, stack: labels[STACK_LABEL] ?? "" };
+  return { ...mount, volumeOptions: failoverOptions(mount.volumeOptions, setting) };
 }
 
 /**

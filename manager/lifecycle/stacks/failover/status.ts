@@ -2,7 +2,7 @@
 
 import type { StackVolumeProtection } from "../../../../proto/gen/stack-failover.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
-import { isFinished } from "../../../../proto/model/volume/jobs.ts";
+import { hasFailed, isFinished } from "../../../../proto/model/volume/jobs.ts";
 import { failsOver } from "../../../../proto/model/volume/sized.ts";
 import { mountSourceForSlot } from "../../../../proto/model/volume/storage.ts";
 import { deployedServices } from "../../../persistence/store/lookups.ts";
@@ -13,6 +13,8 @@ import { storedHomeOf } from "../../../mechanisms/volumes/requirements.ts";
 import { homedMounts, nextTaskOf } from "../../../mechanisms/volumes/uses.ts";
 import { belongsTo } from "../../services/ownership/stack-members.ts";
 import { isJob } from "../../../../proto/model/service/mode.ts";
+import { withCause } from "../../../../proto/model/users/hidden.ts";
+import { convertJobOf, isPlain, pendingConversionOf } from "../../../mechanisms/volumes/conversion/jobs.ts";
 
 const VOLUMES_MAX = 200;
 
@@ -30,7 +32,7 @@ export function protectionOf(view: ReadTx, stack: string): readonly StackVolumeP
   return [...homes]
     .map(([volume, home]) => ({
       volume,
-      problem: home?.protection?.problem ?? "its node has not reported it yet",
+      problem: problemOf(view, home),
       standbyHostname: home?.protection?.standbyHostname ?? "",
       isCopying: home !== undefined && isCopying(view, home),
     }))
@@ -38,7 +40,16 @@ export function protectionOf(view: ReadTx, stack: string): readonly StackVolumeP
     .slice(0, VOLUMES_MAX);
 }
 
-function isCopying(view: ReadTx, { id, name }: NormalizedVolumeCopy): boolean {
+function problemOf(view: ReadTx, home: NormalizedVolumeCopy | undefined): string {
+  if (home?.protection === undefined) return "its node has not reported it yet";
+  const job = isPlain(home) ? convertJobOf(view, home) : undefined;
+  if (job === undefined) return home.protection.problem;
+  return hasFailed(job) ? withCause("it could not be converted", job.status.error) : "it is being converted";
+}
+
+function isCopying(view: ReadTx, home: NormalizedVolumeCopy): boolean {
+  const { id, name } = home;
+  if (pendingConversionOf(view, home) !== undefined) return true;
   return view.volumeJobs.byOwner(id).some((job) => {
     const replica = view.volumes.get(copyId({ name, nodeId: job.nodeId }));
     const isFirst = job.work?.$case === "replicate" && (replica?.disk?.replicatedAtMs ?? 0) === 0;

@@ -1,5 +1,5 @@
-// Finds the services of a stack that must run together, and says so in the plan. It rejects a deploy if they have no node
-// in common, because one would wait until the timeout.
+// Finds the services of a stack that must run together, and rejects a deploy if they have no node in common, because
+// one would wait until the timeout.
 
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import { shortList } from "../../../../proto/base/text.ts";
@@ -18,13 +18,10 @@ import { requirementsOf } from "../../../mechanisms/volumes/requirements.ts";
 import { affectsPlacement, nextTaskOf } from "../../../mechanisms/volumes/uses.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo } from "../../services/ownership/stack-members.ts";
-import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
-import { isJob } from "../../../../proto/model/service/mode.ts";
 import { failsOver } from "../../../../proto/model/volume/sized.ts";
 import { deployedServices } from "../../../persistence/store/lookups.ts";
 
 const NAMED_MAX = 5;
-const LISTED_MAX = 20;
 
 /** Call this after all steps are simulated. Adds the group's service IDs to `checked`. Throws FailedPrecondition. */
 export function checkGroup({ real, stack, view }: Draft, first: NormalizedService, checked: Set<string>): void {
@@ -69,25 +66,6 @@ export function hasFailover(group: readonly ServiceSlot[]): boolean {
   return group.some(
     ({ service: { spec } }) => spec.failover !== undefined && spec.task.container.mounts.some(failsOver),
   );
-}
-
-/** Unless it is a dry run, only the groups that the deploy forms or changes get a note. */
-export function sharedNodeNotes(draft: Draft, { isDryRun }: { readonly isDryRun: boolean }): readonly WarningText[] {
-  const notesIn = (view: ReadTx): readonly WarningText[] =>
-    groupsOf({ stack: draft.stack, view }).flatMap((group) => {
-      const running = group.filter((each) => !isJob(each.service.spec) && needsTask(view, each));
-      if (running.length < 2) return [];
-      const names = [...Map.groupBy(running, ({ service }) => service.spec.name)]
-        .map(([name, { length }]) => (length === 1 ? name : `${name} (${length} replicas)`))
-        .sort();
-      const why = hasFailover(group)
-        ? "and fail over together"
-        : "because of their volumes, so they all stop if it is lost";
-      return asWarning("shared-node", `the tasks of ${shortList(names, LISTED_MAX)} share one node, ${why}`);
-    });
-  const notes = notesIn(draft.view);
-  const known = isDryRun || notes.length === 0 ? [] : notesIn(draft.real);
-  return [...new Set(notes)].filter((note) => !known.includes(note));
 }
 
 /** The copies with data that the slots are bound to. */

@@ -77,7 +77,7 @@ import { trashVariables } from "../trash/variables.ts";
 import type { GatheringMove } from "../../../../proto/gen/stack-failover.ts";
 import { withFailover } from "../failover/options.ts";
 import { planFailover } from "../failover/plan.ts";
-import { sharedNodeNotes } from "../plan/groups.ts";
+import { sharedNodeNotes } from "../plan/shared-nodes.ts";
 
 export interface StackDeps extends ServiceDeps, NodeQueryDeps, FillDeps {
   readonly operations: Operations;

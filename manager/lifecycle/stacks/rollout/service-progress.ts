@@ -77,7 +77,7 @@ export function serviceProgressOf(
   const isIdle =
     scheduleOf(spec) !== undefined || (isBegun(service) && ((halted && !isGivenUp) || request !== undefined));
   // A task that already has the service's mounts still runs on the plain volume until that is converted.
-  const isConverting = conversionsOf(tx, service).length > 0;
+  const isConverting = !isJob(spec) && conversionsOf(tx, service).length > 0;
   const fresh = (isIdle || isConverting ? [] : slotsOf(tx, service.id))
     .map((slot) => withoutWaitingMove(tx, slot, service))
     .filter(({ current }) => nodes?.has(current.nodeId) !== false && isFresh(tx, current, service));

@@ -17,7 +17,7 @@ import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { whyBlocked } from "../epochs/blocked.ts";
 import { hasFailed, whyUnsupported } from "../jobs.ts";
 import { requirementsOf } from "../requirements.ts";
-import { nextTaskOf } from "../uses.ts";
+import { homedMounts, nextTaskOf } from "../uses.ts";
 import { type ConvertJob, convertJobOf, isPlain, isSwapping } from "./jobs.ts";
 import { volumeBlocker } from "../operations/sources.ts";
 import { explain } from "../../../operations/blockers.ts";
@@ -39,8 +39,9 @@ export interface SizedUse {
 
 /** Returns the uses whose copy is plain, or was until its job converted it. The lowest slot comes first. */
 export function convertibleUsesOf(tx: ReadTx, service: NormalizedService): readonly SizedUse[] {
-  const mounts = service.spec.task.container.mounts.filter((mount) => sizedOptionsOf(mount) !== undefined);
-  if (mounts.length === 0 || service.pendingDelete || isJob(service.spec)) return [];
+  const sized = service.spec.task.container.mounts.filter((mount) => sizedOptionsOf(mount) !== undefined);
+  const mounts = isJob(service.spec) ? sized.filter((mount) => isLeftToJob(tx, service, mount)) : sized;
+  if (mounts.length === 0 || service.pendingDelete) return [];
   const tasks = mounts.some(isPerSlot) ? tx.tasks.byService(service.id) : [];
   const slots = new Set(tasks.flatMap(({ desiredState, slot }) => (wantsToRun(desiredState) ? slot : [])));
   return (slots.size === 0 ? [1] : [...slots].sort((a, b) => a - b)).flatMap((slot) => {
@@ -55,6 +56,19 @@ export function convertibleUsesOf(tx: ReadTx, service: NormalizedService): reado
       return { service, slot, mount, copy, job: convertJobOf(tx, copy) };
     });
   });
+}
+
+/** A volume that only jobs use would otherwise stay plain, and keep its stack's other volumes from failing over. */
+function isLeftToJob(tx: ReadTx, service: NormalizedService, mount: Mount): boolean {
+  if (service.spec.failover === undefined || !homedMounts(service).includes(mount)) return false;
+  const hasHome = (other: NormalizedService): boolean =>
+    homedMounts(other).some(({ source }) => source === mount.source);
+  return tx.services.byVolume(mount.source).every((other) => isJob(other.spec) || !hasHome(other));
+}
+
+/** A job has no update to roll back, so it runs on the plain volume until the conversion is tried again. */
+export function hasFailedForJob({ job, service }: SizedUse): boolean {
+  return isJob(service.spec) && job !== undefined && hasFailed(job);
 }
 
 /** The conversions that the service waits for. A copy that no task may start on is converted once one may. */
@@ -103,7 +117,8 @@ export function awaitedConversion(tx: ReadTx, service: NormalizedService, task: 
   const names = mountedBy(task);
   const own = task.specVersion === service.specVersion ? conversionsOf(tx, service) : [];
   const copy =
-    own.find((use) => names.includes(use.copy.name) && whyNotConvertible(tx, use) === undefined)?.copy ??
-    names.flatMap((name) => tx.volumes.byName(name)).find((each) => isSwapping(tx, each));
+    own.find(
+      (use) => names.includes(use.copy.name) && !hasFailedForJob(use) && whyNotConvertible(tx, use) === undefined,
+    )?.copy ?? names.flatMap((name) => tx.volumes.byName(name)).find((each) => isSwapping(tx, each));
   return copy && `it is waiting for ${copy.hostname} to convert volume ${copy.name}`;
 }

@@ -11,10 +11,14 @@ import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
 import { copyId } from "../copies.ts";
 import { createJob, hasSucceeded, isFinished } from "../jobs.ts";
 import { type ConvertJob, convertJobOf, isConvertJob, isPlain, tasksOn } from "./jobs.ts";
-import { type SizedUse, conversionsOf, convertibleUsesOf, whyNotConvertible } from "./requests.ts";
+import { type SizedUse, conversionsOf, convertibleUsesOf, hasFailedForJob, whyNotConvertible } from "./requests.ts";
+import { isJob } from "../../../../proto/model/service/mode.ts";
+import { servicesOn } from "../replicas/desired.ts";
 
 /** How long a task must have been healthy on the converted volume before the old copy is deleted. */
 const HEALTHY_MS = 5_000;
+/** How long after its failure the conversion for a job is tried again. */
+const RETRY_MS = 600_000;
 
 export class ConversionSteps {
   readonly #newId: NewId;
@@ -54,8 +58,10 @@ export class ConversionSteps {
     for (const id of this.#jobs) {
       const job = tx.volumeJobs.get(id);
       if (!isConvertJob(job)) this.#jobs.delete(id);
-      else if (!byCopy.has(copyId({ name: job.volume, nodeId: job.nodeId }))) {
-        const endsAt = endOf(tx, job);
+      else {
+        const uses = byCopy.get(copyId({ name: job.volume, nodeId: job.nodeId }));
+        const retryAt = uses?.every(hasFailedForJob) === true ? job.status.changedAtMs + RETRY_MS : Infinity;
+        const endsAt = uses === undefined ? endOf(tx, job) : retryAt;
         if (endsAt > now) times.push(endsAt);
         else if (tx.fits(limit, [job])) tx.volumeJobs.remove(id);
         else return now;
@@ -103,6 +109,8 @@ function maySwap(tx: ReadTx, { copy, service, slot }: SizedUse): boolean {
   };
   const isAhead = (use: SizedUse): boolean => use.slot < slot && use.copy.id !== copy.id && use.job !== undefined;
   const isBackingUp = tx.volumeJobs.byVolume(copy.name).some((job) => job.work?.$case === "backup" && !isFinished(job));
+  // A job's run is not interrupted.
+  if (isJob(service.spec) && tasksOn(tx, copy).length > 0) return false;
   return !isBackingUp && conversionsOf(tx, service).every(isCopied) && !convertibleUsesOf(tx, service).some(isAhead);
 }
 
@@ -114,5 +122,8 @@ function endOf(tx: ReadTx, { nodeId, volume, work }: ConvertJob): UnixMs {
   const copy = tx.volumes.get(copyId({ name: volume, nodeId }));
   if (!work.value.final || copy === undefined || copy.stale || isPlain(copy) || tx.nodes.get(nodeId) === undefined)
     return 0;
+  // A job may not run for a long time, and is never healthy.
+  const owners = servicesOn(tx, copy);
+  if (owners.length > 0 && owners.every(({ spec }) => isJob(spec))) return 0;
   return Math.min(...tasksOn(tx, copy).map((task) => (isServing(task) ? task.runningAtMs + HEALTHY_MS : Infinity)));
 }

@@ -33,7 +33,7 @@ const ROWS: readonly Row[] = [
   ["route maintenance off example.com", "fails"],
   ["stack deploy --resolve-image never -c - shop", "fails", "stack/send", "variables/stored"],
   ["up -p shop --from staging", "fails", "settings/stored", "promotion/promote", "release/export"],
-  ["stack wait shop", "fails", "stack/wait", "stack/deployed"],
+  ["stack wait shop", "fails", "stack/wait", "stack/deployed", "stack/protection"],
   ["stack rm shop", "fails", "stack/stop"],
   ["stack cancel shop", "fails"],
   ["secret set key -", "fails", "set-file", "file-users"],

@@ -23,7 +23,9 @@ import { EpochCluster } from "../../../../support/clusters/epoch-cluster.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { exported } from "../../../../support/clusters/release-cluster.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
-import { shop } from "../../../deploy/docker/compose/support/project.ts";
+import { projectOf, shop } from "../../../deploy/docker/compose/support/project.ts";
+import { stackOf } from "../../../../../deploy/docker/compose/stack/stack.ts";
+import { UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
 
 const ON = { "x-tsswarm": { failover: { "max-loss": "30s" } } };
 const OPTIONS = { size: "auto", replicas: "2", "failover-max-loss": "30s", "failover-group": "shop" };
@@ -58,6 +60,7 @@ class Shop extends EpochCluster {
 
   constructor(managers = ["a", "b", "c"]) {
     super();
+    for (const name of ["shop_data", "shop_uploads", "shop_dumps"]) this.stacks.set(name, "shop");
     this.exempt.add("shop_web");
     const volumeSupport = VolumeSupport.create({ btrfs: true, rsync: true });
     for (const { id } of this.view.nodes.all())
@@ -279,8 +282,58 @@ test("what cannot be protected is rejected with its fix, or named if it is harml
 test("without the setting, the plan and the first deploy say which tasks a volume keeps on one node", async () => {
   const cluster = new Shop();
   const file = fileOf({ db: DB, web: WEB }, {});
-  const note = /the tasks of shop_web \(2 replicas\) share one node, because of their volumes/;
+  const note = /the tasks of shop_web \(2 replicas\) share one node, because of volume shop_uploads/;
   assert.match(await cluster.deploy(file), note);
   assert.doesNotMatch(await cluster.deploy(file), note);
   assert.match(await cluster.send(file, { dryRun: true }), note);
+});
+
+test("the volumes of a removed stack, and one that only a job uses, are gathered and converted too", async () => {
+  const cluster = await apart();
+  const job = { volumes: ["dumps:/dumps"], deploy: { mode: "replicated-job" } };
+  const file = (more: object) =>
+    fileOf({ db: DB, web: WEB, job }, { ...more, volumes: { data: {}, uploads: {}, dumps: {} } });
+  const deploy = async (more: object): Promise<void> => {
+    await cluster.send(file(more));
+    cluster.until(() => cluster.live.some(({ serviceName }) => serviceName === "shop_job"));
+    for (const task of cluster.live) if (task.serviceName === "shop_job") cluster.report(task, TaskState.COMPLETE);
+    cluster.finish();
+  };
+  await deploy({});
+  await cluster.control.removeStack({ stack: "shop", requestId: "" }, LOCAL);
+  cluster.finish();
+  await deploy(ON);
+  assert.deepEqual(
+    cluster.homes.map(({ disk, nodeId, protection }) => [nodeId, disk?.replicas, protection?.maxLossMs]),
+    Array.from({ length: 3 }, () => ["b", 2, 30_000]),
+  );
+  assert.equal(
+    cluster.view.volumeJobs.all().filter(({ volume, work }) => volume === "shop_dumps" && work?.$case === "convert")
+      .length,
+    0,
+  );
+});
+
+test("an update that knows nothing of the setting keeps the volumes protected", async () => {
+  const cluster = new Shop();
+  await cluster.deploy(fileOf({ db: DB }, ON, false));
+  const [{ id, meta } = assert.fail("no service")] = cluster.view.services.all();
+  const spec = fileOf({ db: DB }, {}, false).services[0]?.spec;
+  await cluster.control.updateService({ ...UpdateServiceRequest.create({ id, version: meta.version }), spec }, LOCAL);
+  assert.deepEqual(cluster.service(id).spec.task.container.mounts[0]?.volumeOptions, OPTIONS);
+});
+
+test("--data-from puts the copies for a stack with the setting on one node", async () => {
+  const cluster = await apart();
+  await cluster.deploy(fileOf({ db: DB, web: WEB }));
+  const text = JSON.stringify({
+    services: { db: { image: "db", ...DB }, web: { image: "web", ...WEB } },
+    volumes: { data: {}, uploads: {} },
+    ...ON,
+  });
+  const { spec } = stackOf(projectOf(text, { isUp: true }), "staging");
+  const options = { dryRun: true, dataFrom: { stack: "shop", refreshes: false } };
+  const { fill } = await collectPages(cluster.control.deployStack(stackMessages(spec, options), LOCAL));
+  const [first, second] = fill?.volumes ?? [];
+  assert.deepEqual([second?.nodeId, first?.mount?.volumeOptions["size"]], [first?.nodeId, "auto"]);
 });
