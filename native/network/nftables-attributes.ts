@@ -33,6 +33,8 @@ export const NFTA = {
   SET_DESC: { SIZE: 1, CONCAT: 2 },
   SET_ELEM_LIST: { TABLE: 1, SET: 2, ELEMENTS: 3, SET_ID: 4 },
   SET_ELEM: { KEY: 1, DATA: 2, FLAGS: 3, TIMEOUT: 4, EXPIRATION: 5, EXPR: 7, KEY_END: 10 },
+  OBJ: { TABLE: 1, NAME: 2, TYPE: 3, DATA: 4 },
+  CT_TIMEOUT: { L4PROTO: 2, DATA: 3 },
   GEN: { ID: 1 },
   LIST: { ELEM: 1 },
   DATA: { VALUE: 1, VERDICT: 2 },
@@ -51,6 +53,7 @@ export const NFTA = {
   META: { DREG: 1, KEY: 2, SREG: 3 },
   NAT: { TYPE: 1, FAMILY: 2, REG_ADDR_MIN: 3, REG_PROTO_MIN: 5, FLAGS: 7 },
   NG: { DREG: 1, MODULUS: 2, TYPE: 3, OFFSET: 4 },
+  OBJREF: { IMM_TYPE: 1, IMM_NAME: 2 },
   PAYLOAD: { DREG: 1, BASE: 2, OFFSET: 3, LEN: 4, SREG: 5, CSUM_TYPE: 6 },
   QUEUE: { NUM: 1, TOTAL: 2, FLAGS: 3 },
   RANGE: { FROM_DATA: 3, TO_DATA: 4 },
@@ -75,8 +78,10 @@ export const NFT_MSG = {
   DELSETELEM: 14,
   NEWGEN: 15,
   GETGEN: 16,
+  NEWOBJ: 18,
 } as const;
 
+export const NFT_OBJECT_CT_TIMEOUT = 7;
 export const NFNL_SUBSYS_NFTABLES = 10;
 /** struct nfgenmsg: the family, a version and a resource ID. */
 const HEADER_BYTES = 4;

@@ -2,7 +2,7 @@
 // nftables-expressions.ts has the ones that load and compare. Pure.
 
 import { u16be } from "./netlink-bytes.ts";
-import { NFTA, dataValue, expression } from "./nftables-attributes.ts";
+import { NFTA, NFT_OBJECT_CT_TIMEOUT, dataValue, expression } from "./nftables-attributes.ts";
 import {
   BASE,
   type Expression,
@@ -44,6 +44,11 @@ export function setConntrack(
     DIRECTION: what.direction === undefined ? undefined : Buffer.from([what.direction]),
     SREG: register,
   });
+}
+
+/** Gives a new connection the timeouts of a policy, unless that is for another protocol. */
+export function setTimeouts(policy: string): Expression {
+  return expression("objref", NFTA.OBJREF, { IMM_TYPE: NFT_OBJECT_CT_TIMEOUT, IMM_NAME: policy });
 }
 
 /** Sets header bytes from a register, without updating any checksum. */

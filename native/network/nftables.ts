@@ -2,7 +2,15 @@
 // netlink.ts sends them.
 
 import { FLAGS, type NetlinkMessage, type ReceivedMessage, attributeList, text } from "./netlink-bytes.ts";
-import { NFNL_SUBSYS_NFTABLES, NFTA, decode, encode, message, repliesOf } from "./nftables-attributes.ts";
+import {
+  NFNL_SUBSYS_NFTABLES,
+  NFTA,
+  NFT_OBJECT_CT_TIMEOUT,
+  decode,
+  encode,
+  message,
+  repliesOf,
+} from "./nftables-attributes.ts";
 import { COMPARE, type Expression, META, VERDICT } from "./nftables-expressions.ts";
 
 const BATCH_BEGIN = 16;
@@ -74,6 +82,22 @@ export function addBaseChain(
 ): NetlinkMessage {
   const hook = encode(NFTA.HOOK, { HOOKNUM: base.hook, PRIORITY: base.priority, DEV: base.device });
   return message("NEWCHAIN", family, encode(NFTA.CHAIN, { TABLE: table, NAME: chain, HOOK: hook, TYPE: base.type }));
+}
+
+/** Creates a conntrack timeout policy for TCP. The other states keep the timeouts that the namespace has now. */
+export function addTcpTimeouts(
+  { family, table }: TableName,
+  { name, synSentSeconds }: { readonly name: string; readonly synSentSeconds: number },
+): NetlinkMessage {
+  const TCP = 6;
+  const CTA_TIMEOUT_TCP = { SYN_SENT: 1 };
+  const timeouts = encode(CTA_TIMEOUT_TCP, { SYN_SENT: synSentSeconds });
+  const policy = encode(NFTA.CT_TIMEOUT, { L4PROTO: Buffer.from([TCP]), DATA: timeouts });
+  return message(
+    "NEWOBJ",
+    family,
+    encode(NFTA.OBJ, { TABLE: table, NAME: name, TYPE: NFT_OBJECT_CT_TIMEOUT, DATA: policy }),
+  );
 }
 
 export interface RuleOptions {

@@ -21,6 +21,7 @@ import {
   PORTS,
   type SetName,
   hostRules,
+  hostSynTimeoutRule,
   hostSets,
   portElements,
   portRuleTexts,
@@ -37,6 +38,7 @@ export interface DesiredMesh {
   readonly devices: { readonly host: number; readonly ingress: number; readonly vxlan: number };
   readonly constants: MeshConstants;
   readonly host: HostOptions;
+  readonly hasSynTimeout: boolean;
   readonly entries: ReadonlyMap<string, MeshEntry>;
   /** Tasks of this node. */
   readonly local: readonly LocalTask[];
@@ -163,9 +165,11 @@ export async function readKernelEntries(
   return new Map(entries.map((entry) => [entryText(entry), entry]));
 }
 
-async function ruleDrift(space: NamespaceClient, { plan, host, devices }: DesiredMesh): Promise<readonly string[]> {
+async function ruleDrift(space: NamespaceClient, desired: DesiredMesh): Promise<readonly string[]> {
+  const { devices, hasSynTimeout, host, plan } = desired;
+  const fixed = [...hostRules(host), ...(hasSynTimeout ? [hostSynTimeoutRule(host)] : [])];
   const wanted: readonly (readonly [MeshNamespace, TableName, readonly string[], string])[] = [
-    ["host", HOST_TABLE, [...hostRules(host).map(ruleText), ...portRuleTexts(plan.ports)], "the rules on this node"],
+    ["host", HOST_TABLE, [...fixed.map(ruleText), ...portRuleTexts(plan.ports)], "the rules on this node"],
     ["ingress", INGRESS_TABLE, ingressRules({ plan, devices }).map(ruleText), "the rules in the ingress namespace"],
     ["ingress", EGRESS_TABLE, egressRules(plan).map(ruleText), "the egress rule for other nodes"],
   ];

@@ -38,6 +38,7 @@ import {
   toPort,
   within,
 } from "../rule-helpers.ts";
+import { synTimeoutRule } from "../syn-timeout.ts";
 
 export type SetName = nftablesSets.SetName;
 type BaseChain = Parameters<typeof nftables.addBaseChain>[1];
@@ -186,6 +187,12 @@ export function hostRules(options: HostOptions): readonly TableRule[] {
     },
     { chain: NOBODY, comment: "no task answers for the port", expressions: [statements.reject("unreachable")] },
   ];
+}
+
+/** Returns the rule that `synTimeoutMessages` adds to the host table. */
+export function hostSynTimeoutRule({ device }: HostOptions): TableRule {
+  const toMesh = [meta(META.OIF, R.A), compare(R.A, hostU32(device))];
+  return synTimeoutRule("post", "connections to published ports", [...toMesh, ...TRANSLATED]);
 }
 
 /** Returns one transaction that recreates the host table. */

@@ -10,7 +10,7 @@ import {
   rtnetlinkNeighbours,
   rtnetlinkRouting,
 } from "../../../native/index.ts";
-import { isSwarmError, preconditionError, unavailable } from "../../../proto/base/errors.ts";
+import { isSwarmError, preconditionError, unavailable, unlessErrno } from "../../../proto/base/errors.ts";
 import { vxlanOverhead } from "../../../proto/model/network/driver.ts";
 import { type MeshVeth, MeshVeths } from "./veths.ts";
 import { type MeshConstants, constantsOf, hostSettings, ingressSettings } from "./static-config.ts";
@@ -21,8 +21,16 @@ import { deleteFlows } from "../flows/flow-table.ts";
 import { changedProtocols, staleFlows } from "./flows.ts";
 import { MESH } from "./constants.ts";
 import { type MeshPlan, type AddressPair } from "./plan.ts";
-import { HOST_TABLE, type HostOptions, hostMessages, portMessages, setMessages } from "./host-rules.ts";
+import {
+  HOST_TABLE,
+  type HostOptions,
+  hostMessages,
+  hostSynTimeoutRule,
+  portMessages,
+  setMessages,
+} from "./host-rules.ts";
 import { type Message, dropTable } from "../rule-helpers.ts";
+import { synTimeoutMessages } from "../syn-timeout.ts";
 import { NamespaceClient } from "./namespace-client.ts";
 import { disableGroOnVethUplink } from "../overlay/vxlan-gro.ts";
 import type { Tunnel } from "../component.ts";
@@ -63,6 +71,8 @@ export class MeshKernel {
   #built: { readonly plan: MeshPlan; readonly devices: MeshDevices } | undefined;
   /** The entries for other nodes that were written to the kernel. */
   #entries: ReadonlyMap<string, MeshEntry> = new Map();
+  /** Whether the kernel accepted the timeout for unanswered connections. */
+  #hasSynTimeout = false;
 
   constructor(options: MeshKernelOptions) {
     this.#options = options;
@@ -163,7 +173,10 @@ export class MeshKernel {
     this.#entries = await readKernelEntries(this.#space, devices.vxlan);
     await this.#writeEntries(devices, this.#wanted(plan));
     await this.#space.nft("ingress", ingressMessages({ plan, devices }, this.#veths.all));
-    await this.#space.nft("host", hostMessages(this.#hostOptions(plan, devices)));
+    const host = this.#hostOptions(plan, devices);
+    await this.#space.nft("host", hostMessages(host));
+    const timeout = this.#space.nft("host", synTimeoutMessages(HOST_TABLE, [hostSynTimeoutRule(host)]));
+    this.#hasSynTimeout = (await timeout.then(() => true, unlessErrno("ENOENT", "EOPNOTSUPP"))) ?? false;
     this.#built = { plan, devices };
     await this.#forgetFlows({ to: plan });
   }
@@ -196,6 +209,7 @@ export class MeshKernel {
       devices,
       constants: constantsOf(plan, devices),
       host: this.#hostOptions(plan, devices),
+      hasSynTimeout: this.#hasSynTimeout,
       entries: this.#wanted(plan),
       local: this.#veths.all,
       mtu: this.#mtuOf(plan),

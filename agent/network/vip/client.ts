@@ -6,7 +6,8 @@ import { ipText } from "../../../proto/base/ip.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
 import type { AddressTarget, CallerGroup } from "../direct/address-directory.ts";
-import { dropTable } from "../rule-helpers.ts";
+import { dropTable, ruleText } from "../rule-helpers.ts";
+import { synTimeoutMessages } from "../syn-timeout.ts";
 import { CALLER_MAPS, type Callers, callerChangeMessages, wantedCallers } from "./callers.ts";
 import { EarlyCallers } from "./early-callers.ts";
 import { deadConnections, staleFlows } from "./flows.ts";
@@ -18,6 +19,7 @@ import {
   vipChangeMessages,
   vipKeys,
   vipMessages,
+  vipSynTimeoutRules,
   vipTexts,
 } from "./rules.ts";
 import type { VipNamespace } from "./namespace.ts";
@@ -56,6 +58,8 @@ export class VipClient {
   #isWriting = false;
   /** The container has sent to an unassigned address. Such a flow stays untranslated when a service gets the address. */
   #hasSentToUnassigned = false;
+  /** Whether the kernel accepted the timeout for unanswered connections. */
+  #hasSynTimeout = false;
   #frame: VipFrame = { subnets: [], queue: undefined };
 
   constructor(options: VipClientOptions) {
@@ -197,6 +201,7 @@ export class VipClient {
       ...vipMessages(this.#frame, { leads: this.#targets(), turn, isBare }),
       ...callerChangeMessages(VIP_TABLE, { before: new Map(), after: this.#callers }),
     ]);
+    this.#hasSynTimeout = isTaken && (await space.send(synTimeoutMessages(VIP_TABLE, vipSynTimeoutRules(this.#frame))));
     // Tasks may have changed while the rules were missing or no daemon ran.
     if (isTaken && this.#known.size > 0) await this.#forget([]);
     return isTaken;
@@ -206,7 +211,9 @@ export class VipClient {
   async #isRight(): Promise<boolean> {
     const { space } = this.#options;
     const leads = this.#targets();
-    if (!isSame(await space.rules(VIP_TABLE), new Set(vipTexts(this.#frame, leads)))) return space.hasEnded;
+    const timeouts = this.#hasSynTimeout ? vipSynTimeoutRules(this.#frame).map(ruleText) : [];
+    if (!isSame(await space.rules(VIP_TABLE), new Set([...vipTexts(this.#frame, leads), ...timeouts])))
+      return space.hasEnded;
     for (const [set, keys] of vipKeys(leads)) {
       const known = new Set((await space.keys(set)).map((key) => key.toString("hex")));
       if (!isSame(known, keys)) return space.hasEnded;

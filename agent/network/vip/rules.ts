@@ -25,6 +25,7 @@ import {
   ruleText,
   within,
 } from "../rule-helpers.ts";
+import { synTimeoutRule } from "../syn-timeout.ts";
 import { callerFrameMessages, callerRules } from "./callers.ts";
 import { type QueueKind, queueRules } from "./queue-rules.ts";
 
@@ -120,6 +121,19 @@ function forwardingRules(subnets: readonly string[]): readonly TableRule[] {
       })),
     ];
   });
+}
+
+/** Returns the rules that `synTimeoutMessages` adds to the table. */
+export function vipSynTimeoutRules({ isForwarder = false }: VipFrame): readonly TableRule[] {
+  return (isForwarder ? ["lead", "forwarded"] : ["lead"]).flatMap((chain) =>
+    FAMILIES.map((family) =>
+      synTimeoutRule(chain, `connections to a service, ${family}`, [
+        ...ofFamily(family),
+        loadAddress(family, DESTINATION),
+        statements.inSet({ name: GONE[family].set, from: R.A }),
+      ]),
+    ),
+  );
 }
 
 function setsOf(names: Readonly<Record<Family, SetName>>): Readonly<Record<Family, string>> {

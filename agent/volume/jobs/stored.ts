@@ -49,8 +49,9 @@ export class StoredJobs implements JobStore {
 
   async load({ nodeId }: JobOwner): Promise<readonly VolumeJobAssignment[]> {
     const { logger, path } = this.#options;
-    const onDamaged = (error: unknown): undefined =>
-      void logger.warn("ignoring the stored volume jobs", { error: errorText(error) });
+    const onDamaged = (error: unknown): undefined => {
+      logger.warn("ignoring the stored volume jobs", { error: errorText(error) });
+    };
     const decode = (file: JobFile): readonly VolumeJobAssignment[] => {
       const all = Object.values(file.jobs).map((text) => VolumeJobAssignment.decode(Buffer.from(text, "base64")));
       this.#written = { nodeId: file.nodeId, jobs: file.jobs };

@@ -3,7 +3,12 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
-import { NFNL_SUBSYS_NFTABLES, NFTA, NFT_MSG } from "../../../../native/network/nftables-attributes.ts";
+import {
+  NFNL_SUBSYS_NFTABLES,
+  NFTA,
+  NFT_MSG,
+  NFT_OBJECT_CT_TIMEOUT,
+} from "../../../../native/network/nftables-attributes.ts";
 
 function assertions(name: string, value: number | object): string[] {
   if (typeof value === "number") return [`_Static_assert(${name} == ${value}, "${name}");`];
@@ -15,7 +20,9 @@ function assertions(name: string, value: number | object): string[] {
 test("every name has the kernel's number", () => {
   const input = [
     ...["nfnetlink", "nf_tables", "nf_tables_compat"].map((header) => `#include <linux/netfilter/${header}.h>`),
-    ...Object.entries({ NFTA, NFT_MSG, NFNL_SUBSYS_NFTABLES }).flatMap(([name, value]) => assertions(name, value)),
+    ...Object.entries({ NFTA, NFT_MSG, NFT_OBJECT_CT_TIMEOUT, NFNL_SUBSYS_NFTABLES }).flatMap(([name, value]) =>
+      assertions(name, value),
+    ),
   ].join("\n");
   const { status, stderr } = spawnSync("gcc", ["-fsyntax-only", "-xc", "-"], { input, encoding: "utf8" });
   assert.equal(status, 0, stderr);
