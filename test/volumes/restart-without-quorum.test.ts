@@ -10,14 +10,14 @@ import { FAILOVER_OPTIONS, isFrozen, untilProtected } from "./support/protection
 /** Longer than any lease. */
 const WATCH_MS = 33_000;
 
-const lab = await openTestLab({ name: "noquor", workers: 2 });
+const lab = await openTestLab({ name: "noquor", managers: 3, workers: 2 });
 
 test("the standby's daemon restarts without a quorum, and the task never freezes", async () => {
   const mount = `src=data,dst=/data,volume-opt=size=256M,${FAILOVER_OPTIONS}`;
   await lab.create("db", "--constraint", "node.role==worker", "--mount", mount, "tsswarm/demo:1");
   const task = await running(lab, "db");
   const { home, standby } = await untilProtected(lab, "data");
-  await lab.kill("m1");
+  await Promise.all(["m1", "m2"].map((node) => lab.kill(node)));
   await lab.kill(standby);
   await lab.start(standby);
   for (let ms = 0; ms < WATCH_MS; ms += 250) {
