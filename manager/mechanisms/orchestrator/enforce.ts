@@ -142,7 +142,9 @@ function isHeldByData(tx: ReadTx, service: NormalizedService, task: NormalizedTa
   const isRecovering = hasStarted(task) && usesStandby(service.spec) && meetsPlacement(node, task.spec.placement);
   if (!isDown(node)) return isRecovering || isHeldByVolume(tx, service, task);
   const waits = hasExclusiveData(service.spec) && waitsForVolumes(tx, service);
-  return isServing(task) && (waits || isLostWriter(tx, service, task));
+  // While only the daemon is gone, replicas that share a volume still run, and no successor could start elsewhere.
+  const isStillUseful = (): boolean => node.status.hostAnswers === true && isHeldByVolume(tx, service, task);
+  return isServing(task) && (waits || isLostWriter(tx, service, task) || isStillUseful());
 }
 
 /** Returns false if the transaction is full. */
