@@ -1,6 +1,8 @@
-// Checks, in real time and after every event, that one copy accepts writes and that a failover loses no more than the
-// service allows.
+// Checks, in real time and after every event, that one node accepts writes, and that a failover loses no more than the
+// service allows and takes all volumes of a group from the same point in time.
 
+import { isExpireJob } from "../../../manager/mechanisms/volumes/failover/expiry.ts";
+import { leasedNames } from "../../../manager/mechanisms/volumes/failover/leases.ts";
 import type { ReadTx } from "../../../manager/persistence/store/tx.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { epochOf, awaitsPromotion } from "../../../proto/model/volume/epoch.ts";
@@ -11,9 +13,12 @@ import { VOLUME, armedIn, homeIn } from "./world.ts";
 interface Failover {
   readonly fromId: string;
   readonly to: Host;
-  readonly epoch: number;
+  /** By volume name. */
+  readonly epochs: ReadonlyMap<string, number>;
   readonly maxLossMs: number;
   isPromoted?: true;
+  /** Of the volume that was promoted first. */
+  snapshotMs?: number;
 }
 
 export class FailoverChecks {
@@ -34,6 +39,10 @@ export class FailoverChecks {
   /** As of the latest commit. */
   homeId = "";
   armedStandbyId: string | undefined;
+  /** The names of the armed lease's volumes. */
+  leased: readonly string[] = [];
+  isExpiring = false;
+  serviceCount = 0;
   readonly #deps: WorkloadDeps;
   readonly #workers: ReadonlyMap<string, Host>;
   /** By node ID, when it last accepted writes. */
@@ -59,12 +68,15 @@ export class FailoverChecks {
       const maxLossMs = kind === "manual" ? Infinity : Number.parseInt(option ?? "0", 10) * 1_000;
       this.#deps.trace(`${kind} failover from ${this.homeId} to ${home.nodeId}`);
       this.situations[`${kind} failovers`] += 1;
+      const homes = view.volumes.all().filter(({ homeOf }) => homeOf.length > 0);
+      const left = homes.find((each) => each.nodeId !== home.nodeId || !awaitsPromotion(each));
+      if (left !== undefined && this.leased.length > 0) this.#deps.fail(`a failover leaves volume ${left.name} behind`);
       if (kind === "manual" && home.nodeId !== this.armedStandbyId) this.isExcused = true;
       else
         this.#failover = {
           fromId: this.homeId,
           to: defined(this.#workers.get(home.nodeId), "the host"),
-          epoch,
+          epochs: new Map(homes.map((each) => [each.name, epochOf(each)])),
           maxLossMs,
         };
     }
@@ -72,13 +84,20 @@ export class FailoverChecks {
     this.version = view.version;
     this.epoch = Math.max(this.epoch, epoch);
     this.homeId = home.nodeId;
-    this.armedStandbyId = armedIn(view)?.nodeId;
+    const lease = armedIn(view);
+    this.armedStandbyId = lease?.nodeId;
+    this.leased = lease === undefined ? [] : leasedNames(lease);
+    this.isExpiring = view.volumeJobs.all().some(isExpireJob);
+    this.serviceCount = view.services.all().filter(({ pendingDelete }) => !pendingDelete).length;
   }
 
-  activated(epoch: number): void {
-    if (this.#failover?.epoch !== epoch) return;
+  activated(name: string, epoch: number): void {
+    if (this.#failover?.epochs.get(name) !== epoch) return;
     const { fromId, maxLossMs, to } = this.#failover;
-    const lostMs = Math.round((this.#wroteMs.get(fromId) ?? 0) - to.snapshotMs);
+    const snapshotMs = to.snapshotTimes.get(name) ?? 0;
+    if ((this.#failover.snapshotMs ??= snapshotMs) !== snapshotMs && maxLossMs < Infinity)
+      this.#deps.fail(`volume ${name} is promoted from another point in time than the rest of its group`);
+    const lostMs = Math.round((this.#wroteMs.get(fromId) ?? 0) - snapshotMs);
     this.#failover.isPromoted = true;
     this.situations["checked promotions"] += 1;
     this.#deps.trace(`${to.id} is promoted without the last ${lostMs} ms`);

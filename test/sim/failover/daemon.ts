@@ -7,7 +7,7 @@ import { OrderBook } from "../../../agent/volume/lease/keeper/order-book.ts";
 import { StandbyOrders } from "../../../agent/volume/lease/keeper/standby-orders.ts";
 import type { Lease, LeaseEnd } from "../../../agent/volume/lease/types.ts";
 import { unavailable } from "../../../proto/base/errors.ts";
-import type { VolumeLeaseRequest } from "../../../proto/gen/volume-jobs.ts";
+import type { VolumeJob, VolumeLeaseRequest } from "../../../proto/gen/volume-jobs.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import type { Connection } from "../agent.ts";
@@ -31,6 +31,8 @@ export class Daemon {
   readonly loaded: Promise<void>;
   /** By ID of the lease that it grants. */
   readonly answers: Map<string, ReturnType<LeaseGrantor["open"]>> = new Map();
+  /** The replicate jobs that it runs as a standby. */
+  readonly replicating: Set<VolumeJob> = new Set();
   connection: Connection | undefined;
   /** What is being stopped on purpose. */
   stopping: "daemon" | "host" | undefined;

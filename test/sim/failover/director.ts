@@ -115,7 +115,7 @@ export class Director {
   isProtected(): Promise<void> {
     const { admin, failovers, hosts } = this.world;
     return this.expect("the volume is protected", RECOVERY_MS, () => {
-      if (failovers.armedStandbyId === undefined || hosts.tasks().length !== 1) return false;
+      if (failovers.armedStandbyId === undefined || hosts.tasks().length !== failovers.serviceCount) return false;
       const view = admin().leader()?.store.view();
       return (
         view !== undefined && homeIn(view)?.protection?.problem === "" && this.host(failovers.homeId).acceptsWrites

@@ -27,6 +27,8 @@ export class Host {
   diskMs: number = DISK_MS;
   /** The real time of its replica's snapshot. */
   snapshotMs = 0;
+  /** The same by volume name. */
+  readonly snapshotTimes: Map<string, number> = new Map();
   readonly #world: World;
   readonly #rate: number;
   #bootedMs = 0;

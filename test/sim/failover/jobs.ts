@@ -5,7 +5,7 @@ import { createEpochHandlers } from "../../../agent/volume/epoch-jobs.ts";
 import type { AssignedJob } from "../../../agent/volume/jobs/assigned.ts";
 import { leaseIn, leasedVolumesIn } from "../../../agent/volume/lease/job.ts";
 import type { JobRun, VolumeCopies } from "../../../agent/volume/types.ts";
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { isSwarmError, unavailable } from "../../../proto/base/errors.ts";
 import { retry } from "../../../proto/base/retry.ts";
 import {
   type ExpireLeaseWork,
@@ -48,7 +48,7 @@ export async function runJob(world: World, host: Host, assigned: AssignedJob): P
       daemon.answers.set(job.id, daemon.grantor.open(leasedVolumesIn(job, work.value), signal));
     else if (work?.$case === "replicate" && job.nodeId === host.id) await replicate(run, work.value);
     else if (work?.$case === "activate") {
-      const activate: VolumeCopies["activate"] = (_, { epoch }) => Promise.try(() => world.failovers.activated(epoch));
+      const activate: VolumeCopies["activate"] = (name, { epoch }) => Promise.try(() => world.failovers.activated(name, epoch));
       await createEpochHandlers({ activate } as VolumeCopies, daemon.grantor).activate.run({ job, signal } as JobRun);
     }
   } catch (error) {
@@ -99,21 +99,35 @@ async function renew({ daemon, host, job, signal, world }: Run, { maxLossMs }: L
   }
 }
 
+/** The job of a group's first volume transfers them all, once the others have their jobs. */
 async function replicate({ daemon, host, job, signal, world }: Run, work: ReplicateWork): Promise<never> {
-  const { clock } = daemon.process;
-  const pull = async (): Promise<void> => {
-    const home = world.workers.get(job.peerNodeId)?.daemon;
-    const { store, takenMs } = await daemon.request(job.peerNodeId, home?.process, () => ({
-      store: host.jobs.copies.beginTransfer(job, work.epoch),
-      takenMs: world.scheduler.nowMs,
-    }));
-    await clock.sleep(host.diskMs, signal);
-    store();
-    host.snapshotMs = takenMs;
+  const { grantor, process, replicating } = daemon;
+  const { clock } = process;
+  const names = work.group.length > 0 ? work.group : [job.volume];
+  replicating.add(job);
+  signal.addEventListener("abort", () => replicating.delete(job));
+  while (names[0] !== job.volume) await clock.sleep(3_600_000, signal);
+  const round = async (): Promise<void> => {
+    const members = [...replicating].flatMap((each) =>
+      each.work?.$case === "replicate" && names.includes(each.volume) ? { job: each, epoch: each.work.value.epoch } : [],
+    );
+    if (members.length < names.length) throw unavailable("a volume of the group has no job");
+    const pull = async (): Promise<void> => {
+      const home = world.workers.get(job.peerNodeId)?.daemon;
+      const { stores, takenMs } = await daemon.request(job.peerNodeId, home?.process, () => ({
+        stores: members.map((each) => host.jobs.copies.beginTransfer(each.job, each.epoch)),
+        takenMs: world.scheduler.nowMs,
+      }));
+      await clock.sleep(host.diskMs, signal);
+      for (const store of stores) store();
+      for (const name of names) host.snapshotTimes.set(name, takenMs);
+      host.snapshotMs = takenMs;
+    };
+    await members.reduce((inner, each) => () => grantor.transfer(each.job.volume, each.epoch, inner), pull)();
   };
   for (;;) {
     const dueMs = clock.monotonicMs() + work.intervalMs;
-    await retry({ clock, signal, delay: 1_000 }, () => daemon.grantor.transfer(job.volume, work.epoch, pull));
-    await daemon.grantor.rest(job.volume, Math.max(1_000, dueMs - clock.monotonicMs()), signal);
+    await retry({ clock, signal, delay: 1_000 }, round);
+    await grantor.rest(job.volume, Math.max(1_000, dueMs - clock.monotonicMs()), signal);
   }
 }

@@ -7,6 +7,7 @@ import { VOLUME } from "./world.ts";
 
 export const OUTAGES: Readonly<Record<string, Scenario>> = {
   "the home loses its power, and the next one does so together with the leader": {
+    isGroup: true,
     play: async (director, { home, standby }) => {
       home.powerOff();
       await director.takesOver(standby, 90_000);

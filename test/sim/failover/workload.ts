@@ -1,4 +1,4 @@
-// The `--failover` workload: protects one volume, plays the seed's scenario, and requires that protection returns.
+// The `--failover` workload: protects a volume or a group, plays the seed's scenario, and requires that protection returns.
 
 import { NetworkTableCopy } from "../../../agent/network/table/table.ts";
 import { createRoot } from "../../../manager/mechanisms/ca/authority.ts";
@@ -18,6 +18,7 @@ import { Operators } from "../operators.ts";
 import type { Workload, WorkloadDeps } from "../workload.ts";
 import { FailoverChecks } from "./checks.ts";
 import { Director, type Scenario } from "./director.ts";
+import { GROUPS } from "./groups.ts";
 import { Host } from "./host.ts";
 import { Links } from "./links.ts";
 import { OUTAGES } from "./outages.ts";
@@ -27,8 +28,8 @@ import { STALE_MANAGERS } from "./stale-managers.ts";
 import { type World, serviceSpec } from "./world.ts";
 
 /** The order gives each its seed, which test/mutants/failover-mutants.ts refers to. */
-const SCENARIOS = Object.entries({ ...OUTAGES, ...RACES, ...STALE_MANAGERS });
-/** Of this many consecutive seeds, the first play the scenarios, and the rest have random faults. */
+const SCENARIOS = Object.entries({ ...OUTAGES, ...RACES, ...STALE_MANAGERS, ...GROUPS });
+/** Of this many consecutive seeds, the first play the scenarios, and the rest have random faults. Every second cycle has a group of volumes. */
 const CYCLE = 50;
 
 export function failoverWorkload(deps: WorkloadDeps): Workload {
@@ -73,7 +74,7 @@ export function failoverWorkload(deps: WorkloadDeps): Workload {
       const [title, scenario] = SCENARIOS[(deps.seed - 1) % CYCLE] ?? ["random faults", { play: randomFaults }];
       deps.trace(`scenario: ${title}`);
       agents = stage.agents;
-      return play(new Director(world, stage), scenario);
+      return play(new Director(world, stage), { isGroup: (deps.seed - 1) % (2 * CYCLE) >= CYCLE, ...scenario });
     },
     act: () => Promise.resolve(),
     repair: () => Promise.resolve(),

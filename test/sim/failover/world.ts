@@ -23,13 +23,27 @@ export interface Settings {
   /** 0 turns automatic failover off. The default is the minimum. */
   readonly maxLossSeconds?: number;
   readonly replicas?: number;
+  /** The service gets a second volume. */
+  readonly isGroup?: boolean;
 }
 
-export function serviceSpec({ maxLossSeconds = 50, replicas = 2 }: Settings): NormalizedServiceSpec {
-  const failover = maxLossSeconds > 0 && { "failover-max-loss": `${maxLossSeconds}s` };
+export function serviceSpec(settings: Settings): NormalizedServiceSpec {
+  return specWith(SERVICE, settings.isGroup === true ? [VOLUME, "wal"] : [VOLUME], settings);
+}
+
+/** Another service of the same failover group. */
+export function memberSpec(): NormalizedServiceSpec {
+  return specWith("web", ["uploads"], { isGroup: true });
+}
+
+function specWith(name: string, volumes: readonly string[], settings: Settings): NormalizedServiceSpec {
+  const { isGroup = false, maxLossSeconds = 50, replicas = 2 } = settings;
+  const group = isGroup && { "failover-group": "shop" };
+  const failover = maxLossSeconds > 0 && { "failover-max-loss": `${maxLossSeconds}s`, ...group };
   const volumeOptions = { size: "1G", replicas: String(replicas), "replica-interval": "10s", ...failover };
+  const mounts = volumes.map((volume) => local(volume, { target: `/${volume}`, volumeOptions }));
   // The data changes its node, so checks.ts follows it instead of hosts.ts.
-  return specOf(SERVICE, [local(VOLUME, { volumeOptions })], { labels: { exempt: "empty" } });
+  return specOf(name, mounts, { labels: { exempt: "empty" } });
 }
 
 export function homeIn(view: ReadTx): NormalizedVolumeCopy | undefined {
