@@ -69,7 +69,9 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
     ],
   ],
   "mechanisms/volumes/failover/protection.ts": [
-    ["takes a new lease for armed", 4, "peerNodeId: home.nodeId, work", "peerNodeId: home.nodeId, armed: true, work"],
+    ["takes a new lease for armed", 4, "peerNodeId: owner.nodeId }", "peerNodeId: owner.nodeId, armed: true }"],
+  ],
+  "mechanisms/volumes/failover/expiry.ts": [
     ["does not wait for a hung daemon's watchdog", 5, "hostAnswers === true", "false"],
   ],
   "mechanisms/volumes/failover/shutdown.ts": [

@@ -12,6 +12,7 @@ export const SLOW_UNIT_TESTS: FileList = {
   "cli/everyday-properties.test.ts": "about a thousand random commands",
   "stacks/stack-deploy.test.ts": "repeats a deploy with a failure at every step",
   "protection/paused-daemon.test.ts": "takes the nodes of three services down again and again",
+  "protection/groups.test.ts": "fails a group of 32 volumes over",
   "trash/properties.test.ts": "weeks of random commands that destroy data, and the restores of all of it",
   "trash/conflicts.test.ts": "sets up two stacks with backups for each pair of operations",
   "trash/lifetime.test.ts": "counts three days in minutes, and fills the trash",

@@ -37,7 +37,7 @@ test("the group has one standby, which takes over all of it after a power cut", 
   await lab.run("stack", "deploy", "-c", `${lab.scratch}/stack.yml`, "shop");
   await lab.untilRunning("shop_web", 2);
   const pairs = await Promise.all(VOLUMES.map((name) => untilProtected(lab, `shop_${name}`)));
-  const { home, standby } = pairs[0];
+  const [{ home, standby } = assert.fail()] = pairs;
   assert.deepEqual(pairs, [pairs[0], pairs[0], pairs[0]]);
   assert.match(await lab.run("why", "shop_web"), /is protected.* group shop_data, shop_uploads, shop_wal/);
 

@@ -13,7 +13,11 @@ export const GROUPS: Readonly<Record<string, Scenario>> = {
       await director.expect("the lease covers the new volume", FAILOVER_MS, () => failovers.leased.length === 3);
       await director.isProtected();
       home.powerOff();
-      await director.expect("both services run again", FAILOVER_MS, () => standby.acceptsWrites && hosts.tasks().length === 2);
+      await director.expect(
+        "both services run again",
+        FAILOVER_MS,
+        () => standby.acceptsWrites && hosts.tasks().length === 2,
+      );
       await director.isProtected();
       const next = director.host(failovers.armedStandbyId);
       director.isolate(standby);

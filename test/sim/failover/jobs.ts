@@ -48,7 +48,8 @@ export async function runJob(world: World, host: Host, assigned: AssignedJob): P
       daemon.answers.set(job.id, daemon.grantor.open(leasedVolumesIn(job, work.value), signal));
     else if (work?.$case === "replicate" && job.nodeId === host.id) await replicate(run, work.value);
     else if (work?.$case === "activate") {
-      const activate: VolumeCopies["activate"] = (name, { epoch }) => Promise.try(() => world.failovers.activated(name, epoch));
+      const activate: VolumeCopies["activate"] = (name, { epoch }) =>
+        Promise.try(() => world.failovers.activated(name, epoch));
       await createEpochHandlers({ activate } as VolumeCopies, daemon.grantor).activate.run({ job, signal } as JobRun);
     }
   } catch (error) {
@@ -109,7 +110,9 @@ async function replicate({ daemon, host, job, signal, world }: Run, work: Replic
   while (names[0] !== job.volume) await clock.sleep(3_600_000, signal);
   const round = async (): Promise<void> => {
     const members = [...replicating].flatMap((each) =>
-      each.work?.$case === "replicate" && names.includes(each.volume) ? { job: each, epoch: each.work.value.epoch } : [],
+      each.work?.$case === "replicate" && names.includes(each.volume)
+        ? { job: each, epoch: each.work.value.epoch }
+        : [],
     );
     if (members.length < names.length) throw unavailable("a volume of the group has no job");
     const pull = async (): Promise<void> => {

@@ -95,7 +95,10 @@ function relapsesOf({ world }: Director): Readonly<Record<string, Fault>> {
 function update(director: Director, settings: Settings): void {
   const [service] = director.world.admin().leader()?.store.view().services.all() ?? [];
   const [version, isGroup] = [service?.meta.version ?? 0, service?.spec.task.container.mounts.length === 2];
-  const request = { ...UpdateServiceRequest.create({ id: SERVICE, version }), spec: serviceSpec({ ...settings, isGroup }) };
+  const request = {
+    ...UpdateServiceRequest.create({ id: SERVICE, version }),
+    spec: serviceSpec({ ...settings, isGroup }),
+  };
   director.send((control) =>
     control.updateService(request, LOCAL).then(() => (director.world.failovers.situations["service updates"] += 1)),
   );

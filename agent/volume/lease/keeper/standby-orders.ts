@@ -7,6 +7,7 @@ import type { ExpireLeaseWork } from "../../../../proto/gen/volume-jobs.ts";
 import type { LeaseGrantor } from "../grantor.ts";
 import { isBehind, snapshotMsOf } from "./granter.ts";
 import type { OrderBook } from "./order-book.ts";
+import { steadied } from "./steadied.ts";
 import type { Board, GrantedLease, Ledger, Marks, StandbyOrder } from "./types.ts";
 
 const POLL_MS = 50;
@@ -53,6 +54,7 @@ export class StandbyOrders {
   async grant(lease: GrantedLease, report: (status: GrantStatus) => void, signal: AbortSignal): Promise<never> {
     const { board, book, clock, grantor, marks } = this.#deps;
     const { id, volumes } = lease;
+    const steady = steadied(this.#deps.bootMs);
     this.#claimed.add(id);
     if (!book.standbys.has(id)) {
       await marks.create(lease);
@@ -68,7 +70,7 @@ export class StandbyOrders {
       if (latest !== undefined && (snapshotMs ?? -1) < latest.flushMs)
         for (const { name } of volumes) grantor.wake(name);
       const problem = latest && (snapshotMs === undefined ? "the replica has yet to catch up" : latest.problem);
-      report({ problem, isBehind: ledger !== undefined && isBehind(ledger) });
+      report({ problem, isBehind: steady(ledger !== undefined && isBehind(ledger)) });
       await clock.sleep(STATUS_MS, signal);
     }
   }

@@ -62,7 +62,13 @@ export function disarmLease(tx: WriteTx, nodeId: string, request: VolumeLeaseReq
   const { protection } = copy;
   const ends = (protection?.problem === "" || protection?.isBehind === true) && leaseOf(tx, copy) === undefined;
   const disarmReason = sanitizeLine(request.reason.slice(0, REASON_LENGTH_MAX)).toWellFormed();
-  const change = { problem: notArmed(disarmReason), disarmReason, sinceMs: tx.atMs, lost: !planned, isBehind: undefined };
+  const change = {
+    problem: notArmed(disarmReason),
+    disarmReason,
+    sinceMs: tx.atMs,
+    lost: !planned,
+    isBehind: undefined,
+  };
   // It is written even if unchanged, because only a commit proves that no later leader has promoted the standby.
   tx.volumes.update({ ...copy, protection: ends ? { ...protection, ...change } : protection });
   return { replaced: false };

@@ -6,7 +6,7 @@ import { equalValues } from "../../../../proto/base/equal.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import type { LeaseWork } from "../../../../proto/gen/volume-jobs.ts";
 import type { VolumeProtection } from "../../../../proto/gen/volumes.ts";
-import { nodeName } from "../../../../proto/model/node.ts";
+import { isDown, nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { withCause } from "../../../../proto/model/users/hidden.ts";
 import { isFinished } from "../../../../proto/model/volume/jobs.ts";
@@ -26,6 +26,8 @@ import { standbyFor } from "./standby.ts";
 import { type GatedTx, supportsGroups } from "./support.ts";
 
 const BEHIND = `its standby has fallen further behind than ${FAILOVER_OPTION} allows`;
+/** How long a short lease outlasts its standby's daemon. */
+const STALL_MS_MAX = 60_000;
 
 export interface Plan {
   readonly protection: VolumeProtection;
@@ -50,9 +52,10 @@ interface LeasePlan {
 export function planProtection(tx: GatedTx, group: FailoverGroup, stalls: Stalls): Plan {
   const { homes } = group;
   const [owner] = homes;
-  const choice = standbyFor(tx, group);
+  const stall = stallOf(tx, owner, stalls.now);
+  const choice = stall?.problem ?? standbyFor(tx, group);
   const standby = typeof choice === "string" ? undefined : choice;
-  const { isAbsent, isSame, kept, work } = planLease(tx, group, standby);
+  const { isAbsent, isSame, kept, work } = planLease(tx, group, standby ?? stall?.node);
   const armed = kept?.armed === true ? kept : undefined;
   const obstacle = typeof choice === "string" ? choice : whyDelayed(tx, homes);
   const expiry: Expiry = armed !== undefined && obstacle === undefined ? planExpiry(tx, armed, stalls) : {};
@@ -88,7 +91,7 @@ export function planProtection(tx: GatedTx, group: FailoverGroup, stalls: Stalls
     kept: [kept, expireJob].filter((job) => job !== undefined),
     created: [kept === undefined ? lease : undefined, expiry.created].filter((job) => job !== undefined),
     isDue: expiry.isDue === true,
-    wakeAtMs: expiry.wakeAtMs,
+    wakeAtMs: stall?.untilMs ?? expiry.wakeAtMs,
   };
 }
 
@@ -112,6 +115,24 @@ function planLease(tx: GatedTx, { homes }: FailoverGroup, standby: NormalizedNod
   const isSame = lease?.ownerId === owner.id && equalValues(stored, work);
   const stays = isSame && !isFinished(lease) && (isAbsent || (lease.nodeId === standby?.id && !isRevoked(tx, lease)));
   return { work, isSame, kept: stays ? lease : undefined, isAbsent };
+}
+
+/**
+ * The standby's keeper grants a short lease without its daemon. Ending the lease would freeze a home whose own daemon
+ * stalls too, so it stays for a while.
+ */
+function stallOf(
+  tx: ReadTx,
+  owner: NormalizedVolumeCopy,
+  now: UnixMs,
+): { readonly node: NormalizedNode; readonly problem: string; readonly untilMs: UnixMs } | undefined {
+  const { armed, nodeId = "", work } = leaseOf(tx, owner) ?? {};
+  const node =
+    armed === true && work?.$case === "lease" && work.value.isShort === true ? tx.nodes.get(nodeId) : undefined;
+  if (node === undefined || !isDown(node) || node.status.hostAnswers !== true) return undefined;
+  const untilMs = (node.status.downAtMs ?? 0) + STALL_MS_MAX;
+  const problem = `the daemon of its standby ${nodeName(node)} does not respond`;
+  return untilMs > now && !node.description.shuttingDown ? { node, problem, untilMs } : undefined;
 }
 
 function whyDelayed(tx: ReadTx, homes: readonly NormalizedVolumeCopy[]): string | undefined {

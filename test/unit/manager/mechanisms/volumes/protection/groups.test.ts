@@ -6,6 +6,7 @@ import { predict } from "../../../../../../manager/features/whatif/predict.ts";
 import { isExpireJob } from "../../../../../../manager/mechanisms/volumes/failover/expiry.ts";
 import { isLease, leasedNames } from "../../../../../../manager/mechanisms/volumes/failover/leases.ts";
 import { cancelFailover } from "../../../../../../manager/mechanisms/volumes/replicas/cancel-failover.ts";
+import { startMove } from "../../../../../../manager/lifecycle/volumes/move.ts";
 import { NodeRole } from "../../../../../../proto/gen/specs.ts";
 import { type VolumeJobStatus, VolumeJobStatus_State } from "../../../../../../proto/gen/volume-jobs.ts";
 import { VERSION } from "../../../../../../proto/model/levels.ts";
@@ -129,6 +130,54 @@ test("a short outage and an election keep the lease", () => {
   cluster.bringBack("a");
   cluster.settle();
   assert.deepEqual([problems(cluster), expireJob(cluster)], [[""], undefined]);
+});
+
+test("the lease outlasts a stall of the standby's daemon by a minute", () => {
+  const cluster = shop();
+  const stall = (ms: number) => {
+    cluster.lose("b", true);
+    cluster.settle();
+    cluster.settle(ms);
+  };
+  stall(59_999);
+  assert.deepEqual(problems(cluster), ["the daemon of its standby host-b does not respond"]);
+  cluster.bringBack("b");
+  cluster.settle();
+  assert.deepEqual(problems(cluster), [""]);
+  stall(60_000);
+  assert.deepEqual(leases(cluster), []);
+});
+
+test("a move and a shutdown take the whole group", () => {
+  const cluster = shop();
+  cluster.commit((tx) => startMove(tx, { name: "uploads", nodeRef: "c", fromRef: "" }, "move"));
+  cluster.settle();
+  assert.deepEqual([nodesOf(arm(cluster)), problems(cluster)], ["c", [""]]);
+  const standby = homes(cluster)[0].protection?.standbyNodeId;
+  cluster.changeNode("c", (node) => ({ ...node, description: { ...node.description, shuttingDown: true } }));
+  cluster.settle();
+  assert.deepEqual(
+    [nodesOf(cluster), cluster.view.volumes.all().some(({ lostWrites }) => lostWrites)],
+    [standby, false],
+  );
+});
+
+test("a deployer's mount of another stack's volume links nothing", () => {
+  const cluster = emptyCluster();
+  cluster.stacks.set("data", "shop");
+  cluster.start("db", [guarded("data")]);
+  const onHome = { constraints: ["node.id==a"] };
+  cluster.start("other", [local("files")], onHome);
+  cluster.createService(
+    "rival",
+    specOf(
+      "rival",
+      [local("files", { readOnly: true }), { ...guarded("data"), readOnly: true, volumeStack: "rival" }],
+      onHome,
+    ),
+  );
+  cluster.settle();
+  assert.equal(arm(cluster).view.volumes.get("a.data")?.protection?.problem, "");
 });
 
 test("a standby that is behind raises one alert after a minute, and takes over only once it has caught up", () => {
