@@ -120,13 +120,14 @@ export function launch(
 }
 
 /** Reads the pipe asynchronously until it is closed. */
-export function readAll(fd: number, signal: AbortSignal): Promise<string> {
+export function readAll(fd: number, signal: AbortSignal, onData?: () => void): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = new Socket({ fd, readable: true, writable: false });
     let text = "";
     const stop = (): void => void socket.destroy();
     socket.on("data", (piece: Buffer) => {
       if (text.length < OUTPUT_BYTES_MAX) text += piece.toString("utf8");
+      onData?.();
     });
     socket.on("error", reject);
     socket.on("close", () => {

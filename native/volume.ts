@@ -90,26 +90,28 @@ export class VolumeTool {
     await this.run(["unmount", target, "everywhere"], signal);
   }
 
-  /** Runs a command of native/volume/main.c. */
+  /** Runs a command of native/volume/main.c. Returns the text that it prints before its outcome. */
   async run(
     args: readonly [command: string, ...string[]],
     signal: AbortSignal,
     env: readonly string[] = [],
-  ): Promise<void> {
+    onOutput?: () => void,
+  ): Promise<string> {
     signal.throwIfAborted();
     const { output, pid } = startProgram({ path: defaultVolumePath(), args: ["tsswarm-volume", ...args], env });
     const stop = (): void => void process.kill(pid, "SIGKILL");
     signal.addEventListener("abort", stop, { once: true });
-    let reply: string;
+    let all: string;
     try {
       // Wait for the process to exit even after an abort, so that it cannot write anything afterwards.
-      reply = await readAll(output, new AbortController().signal);
+      all = await readAll(output, new AbortController().signal, onOutput);
     } finally {
       signal.removeEventListener("abort", stop);
       while (!reapIfExited(pid)) await this.#clock.sleep(REAP_MS, new AbortController().signal);
     }
     signal.throwIfAborted();
-    if (reply.trim() === "ok") return;
+    const [, text = "", reply = ""] = /^(?:> ([^\n]*)\n)?(.*)$/s.exec(all) ?? [];
+    if (reply.trim() === "ok") return text;
     const [, errno = "0", why = reply.trim()] = /^(\d+) (.*)\n/s.exec(reply) ?? [];
     const details = errno === "0" ? {} : { errno: errnoName(Number(errno)) };
     throw new SwarmError("FailedPrecondition", why || `tsswarm-volume ${args[0]} exited unexpectedly`, { details });

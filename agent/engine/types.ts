@@ -56,6 +56,8 @@ export interface EngineContainer {
   pause(): Promise<void>;
   /** Pauses until the returned function is called or the daemon stops. In the second case, that function rejects. */
   pauseBriefly(): Promise<() => Promise<void>>;
+  /** Lets another process pause it for an instant, without an event. Undefined if it is paused or not running. */
+  lendFreezer(): Promise<LentFreezer | undefined>;
   unpause(): Promise<void>;
   rename(name: string): Promise<void>;
   /**
@@ -115,6 +117,12 @@ export interface LogsOptions {
   readonly untilMs: number;
   readonly stdout: boolean;
   readonly stderr: boolean;
+}
+
+export interface LentFreezer {
+  /** The cgroup's cgroup.freeze or freezer.state. */
+  readonly file: string;
+  readonly release: () => void;
 }
 
 export interface ContainerView {

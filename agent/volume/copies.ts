@@ -240,12 +240,12 @@ export class LocalCopies implements VolumeCopies {
     await withDeadline(deadline, async (signal) => backend[step]?.(volume, signal));
   }
 
-  async #activateExisting(name: string, copy: CopyState, signal: AbortSignal): Promise<void> {
+  async #activateExisting(name: string, copy: CopyState, signal: AbortSignal, isMoved = false): Promise<void> {
     const volume = this.#catalog.get(name);
     if (volume === undefined)
       throw preconditionError(`volume ${name} is missing from this node: restore ${this.#catalog.path(name)}`);
     checkCopyable(volume.record);
-    await (await this.#catalog.backends.of(volume.record)).activate?.(volume, signal);
+    await (await this.#catalog.backends.of(volume.record)).activate?.(volume, signal, { isMoved });
     await this.#forgetRemoval(name);
     await this.#catalog.save({ ...volume.record, copy });
   }
@@ -254,7 +254,7 @@ export class LocalCopies implements VolumeCopies {
     const record = this.#catalog.get(name)?.record;
     if (record !== undefined && !isSpare(record))
       throw preconditionError(`the replica that received volume ${name} was removed from this node`);
-    await this.#activateExisting(name, copy, signal);
+    await this.#activateExisting(name, copy, signal, true);
   }
 
   /** `source` has the data: the staged copy itself, or an entry of the trash. */

@@ -81,7 +81,7 @@ export interface VolumeBackend {
   /** Deletes data that is stored outside the directory. */
   readonly remove?: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
   /** Prepares a copy, or a complete staged copy, to become active. The record still has the previous state. */
-  readonly activate?: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
+  readonly activate?: (volume: StoredVolume, signal: AbortSignal, how?: { readonly isMoved: boolean }) => Promise<void>;
   /** Replaces the idle volume's data with that of a staged copy in its own file system, and saves the record. */
   readonly installInPlace?: (install: InPlaceInstall, signal: AbortSignal) => Promise<void>;
   /** The record says "retired", and no container is running on the copy. */

@@ -15,11 +15,12 @@ export const SUBVOLUME_INODE = 256;
 /** A call that fails or is aborted leaves nothing behind. A crash can leave a partial copy, and nothing is synced. */
 export function openTrees(kind: "btrfs" | "vfs", clock: Clock): Trees {
   const tool = new VolumeTool({ clock });
-  const run = (args: readonly [string, ...string[]], signal = NEVER): Promise<void> =>
-    tool.run(args, signal).catch((error: unknown) => {
+  const run = async (args: readonly [string, ...string[]], signal = NEVER): Promise<void> => {
+    await tool.run(args, signal).catch((error: unknown) => {
       if (!isSwarmError(error) || !hasErrno(error, "ENOSPC", "EDQUOT")) throw error;
       throw new SwarmError("ResourceExhausted", error.message, { cause: error, details: error.details });
     });
+  };
   const trees: Trees = {
     async create(path) {
       await (kind === "btrfs" ? run(["subvolume", ...dirAndName(path)]) : mkdir(path));

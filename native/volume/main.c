@@ -1,6 +1,6 @@
 /*
  * tsswarm-volume COMMAND ...: runs slow volume operations in a process that can be killed. Prints "ok", or an errno and
- * a message, on stdout.
+ * a message, on stdout. One line that starts with "> " can come first.
  *   fill DATA BESIDE LASTING SCRATCH PATH LAYER...
  *     See fill.h. LASTING is 0 or 1.
  *   fill-subpath DATA SUBPATH LASTING SCRATCH PATH LAYER...
@@ -16,6 +16,8 @@
  *     See tree.h.
  *   project-check ..., project-limit ..., qgroup-enable ..., qgroup-limit ..., qgroup-sweep ...
  *     See project-quota.h and qgroup.h.
+ *   snapshots ..., btrfs-inspect ..., btrfs-delete ..., btrfs-sync ..., paused ...
+ *     See snapshot.h and pause.h.
  *   confine ..., guard ..., thaw ...
  *     See confine.h, guard.h and thaw.h.
  * These commands print errors on stderr instead:
@@ -45,8 +47,10 @@
 #include "fill.h"
 #include "guard.h"
 #include "manifest.h"
+#include "pause.h"
 #include "project-quota.h"
 #include "qgroup.h"
+#include "snapshot.h"
 #include "thaw.h"
 #include "tree.h"
 
@@ -172,6 +176,11 @@ static const struct command {
     {"qgroup-enable", 1, qgroup_enable, false},
     {"qgroup-limit", 2, qgroup_limit, false},
     {"qgroup-sweep", 1, qgroup_sweep, false},
+    {"snapshots", 3, snapshot_steps, false},
+    {"btrfs-inspect", 1, snapshot_inspect, false},
+    {"btrfs-delete", 1, snapshot_delete, false},
+    {"btrfs-sync", 1, snapshot_commit, false},
+    {"paused", 2, pause_for_snapshots, false},
     {"measure", 1, manifest_measure, true},
     {"scan", 1, manifest_scan, true},
     {"prune", 3, manifest_prune, true},
@@ -208,6 +217,6 @@ int main(int argc, char **argv) {
         return result < 0;
     }
     fprintf(stderr, "usage: tsswarm-volume fill|fill-subpath|mkdir|mount|unmount|subvolume|copy|remove|"
-                    "project-*|qgroup-*|confine|guard|thaw|measure|scan|prune|sync ...\n");
+                    "project-*|qgroup-*|snapshots|btrfs-*|paused|confine|guard|thaw|measure|scan|prune|sync ...\n");
     return 2;
 }

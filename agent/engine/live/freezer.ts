@@ -10,6 +10,7 @@ import { preconditionError } from "../../../proto/base/errors.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import { logFailure } from "../errors.ts";
 import type { EngineDeps } from "../deps.ts";
+import type { LentFreezer } from "../types.ts";
 
 /** Exists in the container's directory for the whole duration of the daemon's own pause. */
 const MARKER_FILE = "paused-by-daemon";
@@ -64,6 +65,20 @@ export class Freezer {
       if (signal.aborted) this.#thawNow();
       else signal.addEventListener("abort", this.#thawNow, { once: true });
     }, signal);
+  }
+
+  /** Other changes wait until the loan ends. The marker lets the next daemon thaw what a killed borrower left frozen. */
+  lend(): Promise<LentFreezer | undefined> {
+    const container = this.#container;
+    const lent = Promise.withResolvers<LentFreezer | undefined>();
+    const hold = async (): Promise<void> => {
+      if (this.isPaused || this.#isKilled) return;
+      if (!existsSync(this.#marker)) this.#mark("daemon");
+      await new Promise<void>((release) => lent.resolve({ file: container.thawControl().file, release }));
+      if (container.isPaused()) await unlessExited(container, () => container.unpause(new AbortController().signal));
+    };
+    this.#turn.run(hold, this.#deps.signal).then(() => lent.resolve(undefined), lent.reject);
+    return lent.promise;
   }
 
   /** After a thaw with `forKill`, the container cannot be paused again. */

@@ -6,6 +6,7 @@ import type { LiveContainer } from "./live.ts";
 type Common =
   | "pause"
   | "pauseBriefly"
+  | "lendFreezer"
   | "unpause"
   | "wait"
   | "attach"
@@ -20,6 +21,7 @@ export function handleOf(live: LiveContainer, own: Omit<EngineContainer, Common>
     ...own,
     pause: () => live.pause(),
     pauseBriefly: () => live.pauseBriefly(),
+    lendFreezer: () => live.lendFreezer(),
     unpause: () => live.unpause(),
     wait: (condition, signal) => live.wait(condition, signal),
     attach: (options) => live.attach(options),

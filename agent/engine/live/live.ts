@@ -16,6 +16,7 @@ import type {
   ContainerView,
   EngineExec,
   ExecConfig,
+  LentFreezer,
   LogsOptions,
   StopOptions,
   TerminalSize,
@@ -194,6 +195,10 @@ export class LiveContainer {
     return async () => {
       if ((await freezer?.endOwnPause()) === true && this.#freezer === freezer) this.publish("unpause");
     };
+  }
+
+  async lendFreezer(): Promise<LentFreezer | undefined> {
+    return this.#running === undefined ? undefined : this.#freezer?.lend();
   }
 
   async unpause(): Promise<void> {

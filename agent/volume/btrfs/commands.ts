@@ -2,8 +2,10 @@
 
 import { execFile } from "node:child_process";
 import type { Readable, Writable } from "node:stream";
-import { findProgram, startConfined } from "../../../native/index.ts";
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { VolumeTool, findProgram, startConfined } from "../../../native/index.ts";
+import { systemClock } from "../../../proto/base/clock.ts";
+import { isDiskFull } from "../../../proto/base/disk-full.ts";
+import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
 import { because } from "../../../proto/base/reason.ts";
 
 type Command = readonly [program: string, ...args: string[]];
@@ -41,6 +43,13 @@ export function run(command: Command, signal: AbortSignal): Promise<string> {
   });
 }
 
+/** Runs a command of native/volume/snapshot.h. Settles once the process has exited, even after an abort. */
+export function runTool(command: Command, signal: AbortSignal): Promise<string> {
+  return new VolumeTool({ clock: systemClock }).run(command, signal).catch((error: unknown) => {
+    throw isDiskFull(error) ? noSpace(errorText(error)) : error;
+  });
+}
+
 /** Starts `btrfs send` or `btrfs receive`, which can reach nothing but the file system mounted on `pool`. */
 export function startStreaming(
   pool: string,
@@ -73,7 +82,9 @@ function failure(what: string, errors: string): SwarmError {
     .map((line) => line.trim())
     .join("; ")
     .slice(-ERROR_LENGTH_MAX)}`;
-  return errors.includes("No space left on device")
-    ? new SwarmError("ResourceExhausted", message, { details: { errno: "ENOSPC" }, reason: because("no-space") })
-    : preconditionError(message);
+  return errors.includes("No space left on device") ? noSpace(message) : preconditionError(message);
+}
+
+function noSpace(message: string): SwarmError {
+  return new SwarmError("ResourceExhausted", message, { details: { errno: "ENOSPC" }, reason: because("no-space") });
 }

@@ -8,7 +8,7 @@ import { preconditionError, unlessCode } from "../../../proto/base/errors.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { PendingGrowth } from "../record.ts";
 import { checkSpace } from "../../../proto/base/disk-space.ts";
-import { run } from "./commands.ts";
+import { run, runTool } from "./commands.ts";
 
 /** In the volume's directory. */
 export const IMAGE = "btrfs.img";
@@ -136,7 +136,7 @@ export async function shrinkImage(dir: string, sizeBytes: number, signal: AbortS
 
 /** Also starts freeing the space of deleted subvolumes. */
 export async function syncPool(dir: string, signal: AbortSignal): Promise<void> {
-  await run(["btrfs", "filesystem", "sync", poolOf(dir)], signal);
+  await runTool(["btrfs-sync", poolOf(dir)], signal);
 }
 
 export async function imageBytes(dir: string): Promise<number> {

@@ -1,26 +1,21 @@
 // The handlers of the jobs that copy, replicate and grow volumes with a size.
 
 import { assert } from "../../../proto/base/assert.ts";
-import { Backoff } from "../../../proto/base/backoff.ts";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
-import { errorText, preconditionError } from "../../../proto/base/errors.ts";
-import { retry } from "../../../proto/base/retry.ts";
-import type { ReplicateWork } from "../../../proto/gen/volume-jobs.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { sizeOption } from "../../../proto/model/volume/sized.ts";
 import { kindOf } from "../backends.ts";
 import { checkMountable, isSpare } from "../copy-rules.ts";
 import type { LeaseGrantor } from "../lease/grantor.ts";
+import type { Writer } from "../rsync/freeze.ts";
 import { withPurgeHint } from "../trash/hint.ts";
-import type { JobHandler, JobRun, LockedVolume } from "../types.ts";
+import type { JobHandler, LockedVolume } from "../types.ts";
 import { growVolume } from "./growth.ts";
-import { pullCopy, pullReplica } from "./pull.ts";
+import { pullCopy } from "./pull.ts";
+import { Replicator } from "./replicate.ts";
 import { serve } from "./serve.ts";
+import { SetGathering } from "./sets/gathering.ts";
 import { type SizedVolumes, optionsOf } from "./sized-volumes.ts";
-
-const RETRY_FIRST_MS = 1_000;
-const RETRY_MAX_MS = 60_000;
-/** Between two transfers when one takes longer than the interval. */
-const REST_MS_MIN = 1_000;
 
 export function copyHandler(sized: SizedVolumes): JobHandler {
   return {
@@ -34,18 +29,24 @@ export function copyHandler(sized: SizedVolumes): JobHandler {
       });
       return { doneBytes: bytes, totalBytes: bytes };
     },
-    serve: (job, pipe, signal) => serve(sized, job, pipe, signal),
+    serve: (job, pipe, signal) => serve({ sized }, job, pipe, signal),
   };
 }
 
-export function replicateHandler(sized: SizedVolumes, grantor: LeaseGrantor): JobHandler {
+export function replicateHandler(
+  sized: SizedVolumes,
+  grantor: LeaseGrantor,
+  containers: () => readonly Writer[],
+): JobHandler {
+  const replicator = new Replicator(sized, grantor);
+  const sets = new SetGathering({ ...sized.deps, containers });
   return {
     run: (run) => {
       const { work } = run.job;
       assert(work?.$case === "replicate", "the job is a replication");
-      return replicate(sized, grantor, run, work.value);
+      return replicator.run(run, work.value);
     },
-    serve: (job, pipe, signal) => serve(sized, job, pipe, signal),
+    serve: (job, pipe, signal) => serve({ sized, sets }, job, pipe, signal),
   };
 }
 
@@ -72,25 +73,4 @@ export function resizeHandler(sized: SizedVolumes): JobHandler {
       return { totalBytes: await copies.locked(name, resize, signal) };
     },
   };
-}
-
-/** Runs until the job is removed. */
-async function replicate(sized: SizedVolumes, grantor: LeaseGrantor, run: JobRun, work: ReplicateWork): Promise<never> {
-  const { clock, logger, random } = sized.deps;
-  const { job, signal } = run;
-  const delay = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: Math.min(RETRY_MAX_MS, work.intervalMs), random });
-  const onRetry = (error: unknown, attempt: number): void => {
-    if (attempt === 1)
-      logger.warn("failed to update a replica; retrying", { volume: job.volume, error: errorText(error) });
-    run.progress({ error: errorText(error) });
-  };
-  // Only a full transfer, whose size is known, is worth a write to the cluster's store every second.
-  const progress: JobRun["progress"] = (done) => (done.totalBytes === 0 ? undefined : run.progress(done));
-  const round = async (): Promise<void> => {
-    const startMs = clock.monotonicMs();
-    await grantor.transfer(job.volume, work.epoch, () => pullReplica(sized, { ...run, progress }, work));
-    run.progress({ error: "", doneBytes: 0, totalBytes: 0 });
-    await grantor.rest(job.volume, Math.max(REST_MS_MIN, startMs + work.intervalMs - clock.monotonicMs()), signal);
-  };
-  for (;;) await retry({ clock, signal, delay, onRetry }, round);
 }

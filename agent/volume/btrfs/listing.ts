@@ -20,10 +20,12 @@ export function listVolumeSnapshots(
 ): Promise<readonly VolumeSnapshot[]> {
   const list = async (): Promise<readonly VolumeSnapshot[]> => {
     const snapshots = await (await sized.pool(find(sized, name), signal)).snapshots();
-    return snapshots.map((each) => {
-      const { createdAtMs, dir, kind } = each;
-      return { id: idOf(each), kind, createdAtMs, path: dataIn(dir) };
-    });
+    return snapshots
+      .filter(({ kind }) => kind !== "pending")
+      .map((each) => {
+        const { createdAtMs, dir, kind } = each;
+        return { id: idOf(each), kind, createdAtMs, path: dataIn(dir) };
+      });
   };
   return sized.deps.copies.locked(name, list, signal);
 }

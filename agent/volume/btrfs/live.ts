@@ -1,11 +1,11 @@
 // The life of a volume's writable subvolume: it is created empty or from a snapshot, and ends as a snapshot.
 
 import { chmod } from "node:fs/promises";
-import { preconditionError } from "../../../proto/base/errors.ts";
+import { hasErrno, preconditionError, unlessErrno } from "../../../proto/base/errors.ts";
 import { type VolumeRecord, copyOf } from "../record.ts";
-import { run } from "./commands.ts";
+import { run, runTool } from "./commands.ts";
 import type { Pool } from "./pool.ts";
-import { dataIn, hasNestedSubvolumes, inspectSubvolume, setReadOnly, snapshotSubvolume } from "./subvolumes.ts";
+import { dataIn, inspectSubvolume, setReadOnly, snapshotSubvolume } from "./subvolumes.ts";
 
 export async function createLive(pool: Pool, signal: AbortSignal): Promise<void> {
   await pool.withTemporary(async (dir) => {
@@ -23,27 +23,34 @@ export async function deleteLive(pool: Pool, signal: AbortSignal): Promise<void>
 
 /** Takes a read-only snapshot into the empty directory `to`. */
 export async function snapshotLive(pool: Pool, to: string, signal: AbortSignal): Promise<void> {
-  if (await hasNestedSubvolumes(pool.live, signal))
-    throw preconditionError(
-      `the volume contains btrfs subvolumes, whose files a snapshot would leave out: replace them with directories (see "btrfs subvolume list -o ${dataIn(pool.live)}")`,
-    );
-  await pool.withReserve(() => snapshotSubvolume({ from: pool.live, to, isReadOnly: true }, signal), signal);
+  const take = (): Promise<string> => runTool(["snapshots", "take", pool.live, to], signal);
+  await pool.withReserve(take, signal).catch((error: unknown) => {
+    throw explainNested(error, [pool]);
+  });
 }
 
-/**
- * A snapshot ends its transaction, so any later write raises the generation once it is flushed. That says nothing about
- * a snapshot of another subvolume, such as the one that a restore has replaced.
- */
-export async function isUnchangedSince(pool: Pool, snapshotDir: string, signal: AbortSignal): Promise<boolean> {
-  const { createdInGeneration, parentUuid } = await inspectSubvolume(snapshotDir, signal);
-  const isUnchanged = async (): Promise<boolean> => {
-    const { generation, uuid } = await inspectSubvolume(pool.live, signal);
-    return uuid === parentUuid && generation <= createdInGeneration;
-  };
-  // A busy volume has had a commit since, which saves it the flush.
-  if (!(await isUnchanged())) return false;
-  await pool.sync(signal);
-  return isUnchanged();
+/** Adds the fix to the error of a snapshot that found nested subvolumes in one of the pools. */
+export function explainNested(error: unknown, pools: readonly Pool[]): unknown {
+  if (!hasErrno(error, "ENOTEMPTY")) return error;
+  const commands = pools.map(({ live }) => `"btrfs subvolume list -o ${dataIn(live)}"`).join(" and ");
+  return preconditionError(
+    `the volume contains btrfs subvolumes, whose files a snapshot would leave out: replace them with directories (see ${commands})`,
+  );
+}
+
+export function isUnchangedSince(pool: Pool, snapshotDir: string, signal: AbortSignal): Promise<boolean> {
+  return areUnchanged([[pool, snapshotDir]], signal);
+}
+
+/** Whether each snapshot has every write to its pool's live subvolume that was complete before the call. */
+export async function areUnchanged(
+  snapshots: readonly (readonly [pool: Pool, snapshotDir: string])[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  const steps = snapshots.flatMap(([{ live }, dir]) => ["check", live, dir]);
+  return (
+    steps.length === 0 || (await runTool(["snapshots", ...steps], signal).catch(unlessErrno("ESTALE"))) !== undefined
+  );
 }
 
 /** Turns the live subvolume, if there is one, into a kept snapshot. It takes no extra space. */

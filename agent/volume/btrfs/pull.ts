@@ -1,5 +1,6 @@
 // Pulls one snapshot from the home, into this node's replica or into a staged copy.
 
+import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { type Reason, because } from "../../../proto/base/reason.ts";
 import type { CopyWork, ReplicateWork } from "../../../proto/gen/volume-jobs.ts";
@@ -11,9 +12,23 @@ import { type VolumeRecord, copyOf } from "../record.ts";
 import type { JobRun, LockedVolume, StoredVolume } from "../types.ts";
 import { imageBytes } from "./image.ts";
 import type { Pool } from "./pool.ts";
-import { dropSuperseded, receive, returnRoom } from "./receiver.ts";
+import { type ReceiveRequest, type Received, dropSuperseded, receive, returnRoom } from "./receiver.ts";
+import { saveReplica } from "./replica-record.ts";
+import { type Choice, applyChoice, isInSet } from "./sets/choices.ts";
 import { type SizedVolumes, optionsOf } from "./sized-volumes.ts";
-import { type Hello, Wire } from "./wire.ts";
+import { type Hello, type SetRequest, Wire } from "./wire.ts";
+
+/** What the transfers of a group's volumes share in one round. Each function waits until all have called it. */
+export interface SetRound {
+  readonly request: SetRequest;
+  readonly commit: (choice: Choice, signal: AbortSignal) => Promise<void>;
+  /** Takes the caller's pool if it has a history. */
+  readonly keep: (pools: readonly Pool[], signal: AbortSignal) => Promise<void>;
+}
+
+type Purpose =
+  | { readonly kind: "move"; readonly isFinal: boolean }
+  | { readonly kind: "replica"; readonly intervalMs: number; readonly set: SetRound | undefined };
 
 interface Transfer {
   readonly sized: SizedVolumes;
@@ -24,11 +39,19 @@ interface Transfer {
 }
 
 /** Brings the replica up to date, and creates it if needed. Returns the bytes received. */
-export function pullReplica(sized: SizedVolumes, run: JobRun, { epoch, lineage }: ReplicateWork): Promise<number> {
+export function pullReplica(
+  sized: SizedVolumes,
+  run: JobRun,
+  { epoch, intervalMs, lineage }: ReplicateWork,
+  set?: SetRound,
+): Promise<number> {
   return connected({ sized, run, epoch }, (transfer) => {
     if (lineage === "" || transfer.hello.lineage !== lineage)
       throw preconditionError(`node ${run.peerName} sent another volume than the requested one`);
-    return intoReplica({ ...transfer, hello: { ...transfer.hello, isReplicated: true } }, { returnsRoom: true });
+    return intoReplica(
+      { ...transfer, hello: { ...transfer.hello, isReplicated: true } },
+      { kind: "replica", intervalMs, set },
+    );
   });
 }
 
@@ -43,7 +66,9 @@ export function pullCopy(sized: SizedVolumes, run: JobRun, { epoch, final, stage
     const inPlace = existing !== undefined && isSpareOf(existing.record, lineage);
     if (!inPlace) await copies.checkReplaceable(name, { lineage, overwrite: false });
     const staged = await staging.staged(stagedId, { name, labels, options });
-    const bytes = await (inPlace ? intoReplica(transfer, { returnsRoom: false }) : intoStaged(transfer, staged));
+    const bytes = await (inPlace
+      ? intoReplica(transfer, { kind: "move", isFinal: final })
+      : intoStaged(transfer, staged));
     if (final) await staging.complete(stagedId, { inPlace });
     return bytes;
   });
@@ -53,7 +78,12 @@ async function connected<T>(
   { epoch, run, sized }: Pick<Transfer, "epoch" | "run" | "sized">,
   action: (transfer: Transfer) => Promise<T>,
 ): Promise<T> {
-  const pipe = await run.connect();
+  const connecting = run.connect();
+  // The failure of another volume in the set ends a round, but not its job and its connections.
+  const pipe = await abortable(connecting, run.signal).catch((error: unknown) => {
+    connecting.then((late) => late.destroy()).catch(() => undefined);
+    throw error;
+  });
   try {
     const wire = new Wire(pipe, sized.deps.clock);
     return await action({ sized, run, epoch, wire, hello: await wire.hello(run.signal) });
@@ -66,32 +96,17 @@ async function intoStaged(transfer: Transfer, staged: StoredVolume): Promise<num
   const { run, sized } = transfer;
   const pool = await sized.stagedPool(staged, run.signal);
   return pool.use(async (signal) => {
-    const { bytes } = await receiveInto(transfer, { pool, volume: staged }, signal);
+    const { bytes } = await receiveInto(transfer, { pool, volume: staged, kind: "received", set: undefined }, signal);
     await dropSuperseded(pool, signal);
     return bytes;
   }, run.signal);
 }
 
-async function intoReplica(transfer: Transfer, { returnsRoom }: { readonly returnsRoom: boolean }): Promise<number> {
-  const { epoch, hello, run, sized } = transfer;
+async function intoReplica(transfer: Transfer, purpose: Purpose): Promise<number> {
+  const { hello, run, sized } = transfer;
   const { copies } = sized.deps;
   const { labels, lineage, options } = hello;
   const name = run.job.volume;
-  const update = async (pool: Pool, signal: AbortSignal): Promise<number> => {
-    // The copy may have changed while this waited for its turn.
-    const volume = await copies.locked(name, (locked) => Promise.try(() => checkTarget(transfer, locked)), signal);
-    const { bytes, requestedAtMs } = await receiveInto(transfer, { pool, volume }, signal);
-    // It keeps a prune or a restore from deleting the kept snapshots with the replica.
-    const diverged = (await pool.snapshots()).some(({ kind }) => kind === "kept");
-    const copy = { state: "replica", lineage, epoch, diverged, replicatedAtMs: requestedAtMs } as const;
-    const save = (locked: LockedVolume): Promise<StoredVolume> =>
-      locked.save({ ...checkTarget(transfer, locked).record, labels, options, copy });
-    await dropOutdatedList(volume, (await copies.locked(name, save, signal)).record);
-    const keepsHistory = takesSnapshots(options) && sized.deps.keepsHistory?.() !== false;
-    await dropSuperseded(pool, signal, { keepsHistory });
-    if (returnsRoom) await returnRoom(pool, optionsOf(hello).capacityBytes, signal);
-    return bytes;
-  };
   const begin = async (locked: LockedVolume): Promise<{ readonly done: Promise<number> }> => {
     const volume =
       locked.volume === undefined
@@ -100,18 +115,61 @@ async function intoReplica(transfer: Transfer, { returnsRoom }: { readonly retur
     if (copyOf(volume.record).state === "retired") await sized.retire(volume, run.signal);
     const pool = await sized.pool(volume, run.signal);
     // It starts under the lock, so that an activation or removal either comes first or interrupts it.
-    const done = pool.use((signal) => pool.receiving.run(() => update(pool, signal), signal), run.signal);
+    const done = pool.use(
+      (signal) => pool.receiving.run(() => update({ ...transfer, pool, purpose }, signal), signal),
+      run.signal,
+    );
     done.catch(() => undefined);
     return { done };
   };
   return (await copies.locked(name, begin, run.signal)).done;
 }
 
+/** An activation waits for this to end, so it comes either before a set is chosen or after. */
+async function update(
+  transfer: Transfer & { readonly pool: Pool; readonly purpose: Purpose },
+  signal: AbortSignal,
+): Promise<number> {
+  const { epoch, hello, pool, purpose, run, sized } = transfer;
+  const { labels, lineage, options } = hello;
+  const { set, intervalMs } = purpose.kind === "replica" ? purpose : { set: undefined, intervalMs: Infinity };
+  const check = (locked: LockedVolume): StoredVolume => checkTarget(transfer, locked);
+  // The copy may have changed while this waited for its turn.
+  const volume = await sized.deps.copies.locked(run.job.volume, (locked) => Promise.try(check, locked), signal);
+  const save = async (change: Partial<VolumeRecord>): Promise<void> => {
+    const saving = { volume, check, change: { ...change, labels, options }, intervalMs, jobSignal: run.signal };
+    await dropOutdatedList(volume, await saveReplica(sized.deps, saving, signal));
+  };
+  await applyChoice(pool, signal);
+  // A move copies each volume at its own time. If it fails, the replicas must still be one set.
+  const isHeld = purpose.kind === "move" && copyOf(volume.record).state === "replica" && (await isInSet(pool));
+  const kind = isHeld || set !== undefined ? "pending" : "received";
+  const { bytes, requestedAtMs, snapshot } = await receiveInto(
+    transfer,
+    { pool, volume, kind, set: set?.request },
+    signal,
+  );
+  if (isHeld) {
+    if (purpose.isFinal) await save({});
+    return bytes;
+  }
+  await set?.commit({ pool, snapshot }, signal);
+  await applyChoice(pool, new AbortController().signal);
+  // It keeps a prune or a restore from deleting the kept snapshots with the replica.
+  const diverged = (await pool.snapshots()).some((each) => each.kind === "kept");
+  await save({ copy: { state: "replica", lineage, epoch, diverged, replicatedAtMs: requestedAtMs } });
+  const keepsHistory = takesSnapshots(options) && sized.deps.keepsHistory?.() !== false;
+  await dropSuperseded(pool, signal, { keepsHistory: keepsHistory && set === undefined });
+  await set?.keep(keepsHistory ? [pool] : [], signal);
+  if (purpose.kind === "replica") await returnRoom(pool, optionsOf(hello).capacityBytes, signal);
+  return bytes;
+}
+
 async function receiveInto(
   { epoch, hello, run, sized, wire }: Transfer,
-  { pool, volume }: { readonly pool: Pool; readonly volume: StoredVolume },
+  { kind, pool, set, volume }: Pick<ReceiveRequest, "kind" | "set"> & Readonly<{ pool: Pool; volume: StoredVolume }>,
   signal: AbortSignal,
-): Promise<{ readonly bytes: number; readonly requestedAtMs: number }> {
+): Promise<Received & { readonly requestedAtMs: number }> {
   const { capacityBytes } = optionsOf(hello);
   if (hello.isReplicated) await sized.markReplicated(volume);
   // The record changes last, so an interrupted growth is repeated.
@@ -121,7 +179,7 @@ async function receiveInto(
   const request = { epoch, requestedAtMs, capacityBytes, usedBytes: hello.usedBytes, progress: run.progress };
   const needsList = await lacksList({ ...volume, record: { ...volume.record, labels: hello.labels } });
   const storeList = needsList ? (packed: string) => unpackList(packed, volume) : undefined;
-  return { bytes: await receive(pool, wire, { ...request, storeList }, signal), requestedAtMs };
+  return { ...(await receive(pool, wire, { ...request, kind, set, storeList }, signal)), requestedAtMs };
 }
 
 function isSpareOf(record: VolumeRecord, lineage: string): boolean {

@@ -10,18 +10,28 @@ import { keepOrDelete } from "./history/received.ts";
 import { RESIZED_BYTES_MIN, imageBytes, spaceOf } from "./image.ts";
 import { deleteLive } from "./live.ts";
 import type { Pool } from "./pool.ts";
+import { accept } from "./sets/choices.ts";
+import type { Snapshot } from "./snapshots.ts";
 import { hasSubvolume, inspectSubvolume } from "./subvolumes.ts";
-import { OFFER_MAX, type Wire, written } from "./wire.ts";
+import { OFFER_MAX, type SetRequest, type Wire, written } from "./wire.ts";
 
 export interface ReceiveRequest {
   readonly epoch: number;
   readonly requestedAtMs: number;
+  readonly kind: "pending" | "received";
+  readonly set: SetRequest | undefined;
   readonly capacityBytes: number;
   /** What the source's file system uses. */
   readonly usedBytes: number;
   /** Undefined unless the copy lacks its list of files. */
   readonly storeList: ((packed: string) => Promise<void>) | undefined;
   readonly progress: (progress: { readonly doneBytes: number; readonly totalBytes: number }) => void;
+}
+
+export interface Received {
+  readonly bytes: number;
+  /** The source's data as of the request. */
+  readonly snapshot: Snapshot;
 }
 
 const MIB = 2 ** 20;
@@ -38,32 +48,42 @@ const cramped = new WeakSet<Pool>();
 /** For each pool that is too large: the rounds in which its data has been small enough. */
 const shrinkableRounds = new WeakMap<Pool, number>();
 
-/** Returns the bytes received. Afterwards, the newest snapshot is the source's data as of the request. */
-export async function receive(pool: Pool, wire: Wire, request: ReceiveRequest, signal: AbortSignal): Promise<number> {
-  const { epoch, requestedAtMs, storeList, usedBytes } = request;
+/** The snapshot is of the requested kind, unless it had been "received" before. */
+export async function receive(pool: Pool, wire: Wire, request: ReceiveRequest, signal: AbortSignal): Promise<Received> {
+  const { epoch, kind, requestedAtMs, set, storeList, usedBytes } = request;
   const snapshots = await pool.snapshots();
-  const parents = snapshots.filter(({ kind }) => kind !== "kept").slice(-OFFER_MAX);
-  const newest = parents.findLast((each) => each.kind === "received" && each.epoch === epoch)?.uuid ?? "";
-  const largestBytes = await largestSizeOf(pool.dir);
+  const parents = snapshots.filter((each) => each.kind !== "kept").slice(-OFFER_MAX);
+  const newest = parents.findLast((each) => each.kind !== "sent" && each.epoch === epoch);
+  const offer = { uuids: parents.map(({ uuid }) => uuid), newest: newest?.uuid ?? "", set };
   await wire.send(
-    { largestBytes, uuids: parents.map(({ uuid }) => uuid), newest, needsList: storeList !== undefined },
+    { ...offer, largestBytes: await largestSizeOf(pool.dir), needsList: storeList !== undefined },
     signal,
   );
   const { isIncremental, list, uuid } = await wire.plan(signal);
   if (list !== undefined) await storeList?.(list);
-  if (uuid === newest) return 0;
+  if (uuid === newest?.uuid) {
+    if (newest.kind === "received") return { bytes: 0, snapshot: newest };
+    // The attempt that added it may have ended before its sync.
+    const snapshot = kind === "pending" ? newest : await pool.editing.run(() => accept(pool, newest), signal);
+    await pool.sync(signal);
+    return { bytes: 0, snapshot };
+  }
   const isSecondCopy = !isIncremental && (snapshots.length > 0 || (await pool.hasLive()));
   await makeRoom(pool, { ...request, isSecondCopy }, signal);
-  const into = async (dir: string): Promise<number> => {
+  const into = async (dir: string): Promise<Received> => {
     const onBytes = (doneBytes: number): void =>
       request.progress({ doneBytes, totalBytes: isIncremental ? 0 : Math.max(doneBytes, usedBytes) });
     const bytes = await receiveStream(pool, { dir, wire, onBytes }, signal);
     cramped.delete(pool);
     await checkReceived(dir, uuid, signal);
     await pool.sync(signal);
-    await pool.editing.run(() => pool.add(dir, { kind: "received", createdAtMs: requestedAtMs, epoch, uuid }), signal);
+    const snapshot = await pool.editing.run(async () => {
+      const added = await pool.add(dir, { kind, createdAtMs: requestedAtMs, epoch, uuid });
+      for (const each of snapshots) if (each.kind === "pending") await pool.delete(each.dir);
+      return added;
+    }, signal);
     await pool.sync(signal);
-    return bytes;
+    return { bytes, snapshot };
   };
   return pool.withTemporary(into, signal).catch((error: unknown) => {
     if (isDiskFull(error)) cramped.add(pool);

@@ -9,13 +9,20 @@ import { packList } from "../carried-list.ts";
 import { checkSendable } from "../copy-rules.ts";
 import { type VolumeRecord, copyOf } from "../record.ts";
 import { spaceOf } from "./image.ts";
+import type { SendRequest } from "./sender.ts";
+import type { SetGathering } from "./sets/gathering.ts";
 import type { SizedVolumes } from "./sized-volumes.ts";
 import { Wire } from "./wire.ts";
 
 /** How long a move may take between its two passes before a full volume drops their common snapshot. */
 const MOVE_GAP_MS = 300_000;
 
-export async function serve(sized: SizedVolumes, job: VolumeJob, pipe: Duplex, signal: AbortSignal): Promise<void> {
+interface Server {
+  readonly sized: SizedVolumes;
+  readonly sets?: SetGathering;
+}
+
+export async function serve({ sets, sized }: Server, job: VolumeJob, pipe: Duplex, signal: AbortSignal): Promise<void> {
   const { nodeId: peer, volume: name, work } = job;
   assert(work?.$case === "copy" || work?.$case === "replicate", "the job is a transfer");
   const { clock, copies } = sized.deps;
@@ -43,7 +50,10 @@ export async function serve(sized: SizedVolumes, job: VolumeJob, pipe: Duplex, s
     const isReplicated = await sized.isReplicated(volume);
     await wire.send({ labels, options, lineage: copyOf(volume.record).lineage, usedBytes, isReplicated }, until);
     const intervalMs = replicate?.intervalMs ?? MOVE_GAP_MS;
-    await sender.send(wire, { peer, epoch, isFinal, intervalMs, packList: () => packList(volume) }, until);
+    const joinSet: SendRequest["joinSet"] =
+      sets && ((request, source) => sets.join({ peer, group: replicate?.group ?? [], request, source }, until));
+    const request = { name, peer, epoch, isFinal, intervalMs, joinSet, packList: () => packList(volume) };
+    await sender.send(wire, request, until);
   };
   await pool
     .use(send, AbortSignal.any([signal, sender.signal]))

@@ -22,6 +22,7 @@ import { settleNext } from "./in-place/next.ts";
 import { createLive, deleteLive, keepLive, promote, snapshotLive } from "./live.ts";
 import { Pool } from "./pool.ts";
 import { Sender } from "./sender.ts";
+import { accept, applyChoice } from "./sets/choices.ts";
 import { idOf } from "./snapshots.ts";
 import { dataIn } from "./subvolumes.ts";
 import type { SizedDeps } from "./types.ts";
@@ -54,7 +55,7 @@ export class SizedVolumes implements VolumeBackend {
     await settleNext(pool, volume.record, signal);
     // A crash can leave one with older data, which would count as the copy's own once the replica is retired.
     if (copyOf(volume.record).state === "replica") await deleteLive(pool, signal);
-    if (isSpare(volume.record)) return;
+    if (isSpare(volume.record)) return applyChoice(pool, signal);
     if (await exists(join(volume.path, NEW))) {
       if (!(await pool.hasLive())) await createLive(pool, signal);
       await rm(join(volume.path, NEW));
@@ -79,11 +80,15 @@ export class SizedVolumes implements VolumeBackend {
     this.#pools.delete(path);
   }
 
-  async activate(volume: StoredVolume, signal: AbortSignal): Promise<void> {
+  async activate(volume: StoredVolume, signal: AbortSignal, how?: { readonly isMoved: boolean }): Promise<void> {
     if (await exists(join(volume.path, NEW))) await this.open(volume, signal);
     const pool = await this.pool(volume, signal);
     if (isSpare(volume.record)) await pool.interrupt("the copy is being activated");
     await settleNext(pool, volume.record, signal);
+    await applyChoice(pool, signal);
+    // The source is sealed, so whatever has arrived since the final pass has the same data.
+    const last = (await pool.snapshots()).at(-1);
+    if (how?.isMoved === true && last?.kind === "pending") await pool.editing.run(() => accept(pool, last), signal);
     await promote(pool, volume.record, signal);
   }
 

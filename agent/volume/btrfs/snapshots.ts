@@ -4,8 +4,11 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
-/** "sent" and "received" are the two ends of a transfer. "kept" is diverged data, which only a user deletes. */
-export type SnapshotKind = "kept" | "received" | "sent";
+/**
+ * "sent" and "received" are the two ends of a transfer. "pending" has been received, but waits for the rest of its set
+ * (sets/choices.ts). "kept" is diverged data, which only a user deletes.
+ */
+export type SnapshotKind = "kept" | "pending" | "received" | "sent";
 
 export interface SnapshotInfo {
   readonly kind: SnapshotKind;
@@ -23,7 +26,7 @@ export interface Snapshot extends SnapshotInfo {
 }
 
 const ID_LENGTH = 12;
-const NAME = /^(\d+)\.(kept|received|sent)\.(\d+)\.(\d+)\.([0-9a-f-]{36})$/;
+const NAME = /^(\d+)\.(kept|pending|received|sent)\.(\d+)\.(\d+)\.([0-9a-f-]{36})$/;
 
 export function snapshotIn(parent: string, sequence: number, info: SnapshotInfo): Snapshot {
   const { createdAtMs, epoch, kind, uuid } = info;

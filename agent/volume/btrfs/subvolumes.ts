@@ -5,23 +5,19 @@ import { lstat } from "node:fs/promises";
 import { join } from "node:path";
 import { removeLargeTree } from "../../../native/index.ts";
 import { unlessMissing } from "../../../proto/base/disk.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import { run } from "./commands.ts";
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import { run, runTool } from "./commands.ts";
 
 export const SUBVOLUME = "data";
 export const UUID: RegExp = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
+const NO_UUID = "00000000-0000-0000-0000-000000000000";
 /** The inode number of every subvolume's root. */
 const ROOT_INODE = 256;
 
 export interface SubvolumeInfo {
   readonly uuid: string;
-  /** The UUID of the subvolume that it is a snapshot of, or "-". */
-  readonly parentUuid: string;
   /** Set by the last step of a receive, to the UUID of the original. */
   readonly receivedUuid: string | undefined;
-  /** The last transaction that changed it or took a snapshot of it. */
-  readonly generation: number;
-  readonly createdInGeneration: number;
   readonly isReadOnly: boolean;
 }
 
@@ -36,25 +32,12 @@ export async function hasSubvolume(dir: string): Promise<boolean> {
 }
 
 export async function inspectSubvolume(dir: string, signal: AbortSignal): Promise<SubvolumeInfo> {
-  const text = await run(["btrfs", "subvolume", "show", dataIn(dir)], signal);
-  const field = (name: string): string => {
-    const value = new RegExp(`^\\s*${name}:[ \\t]+(.+)$`, "m").exec(text)?.[1];
-    if (value === undefined) throw new SwarmError("Internal", `"btrfs subvolume show" did not print "${name}"`);
-    return value.trim();
-  };
-  const received = field("Received UUID");
-  return {
-    uuid: field("UUID"),
-    parentUuid: field("Parent UUID"),
-    receivedUuid: UUID.test(received) ? received : undefined,
-    generation: Number(field("Generation")),
-    createdInGeneration: Number(field("Gen at creation")),
-    isReadOnly: field("Flags").includes("readonly"),
-  };
+  const [mode, uuid = "", received] = (await runTool(["btrfs-inspect", dir], signal)).split(" ");
+  return { uuid, receivedUuid: received === NO_UUID ? undefined : received, isReadOnly: mode === "ro" };
 }
 
 /** A snapshot contains only an empty directory in place of a nested subvolume. */
-export async function hasNestedSubvolumes(dir: string, signal: AbortSignal): Promise<boolean> {
+async function hasNestedSubvolumes(dir: string, signal: AbortSignal): Promise<boolean> {
   return (await run(["btrfs", "subvolume", "list", "-o", dataIn(dir)], signal)).trim() !== "";
 }
 
@@ -77,7 +60,7 @@ export async function setReadOnly(dir: string, isReadOnly: boolean, signal: Abor
 /** Deletes the directory with whatever it contains. */
 export async function deleteSubvolume(dir: string, signal: AbortSignal): Promise<void> {
   if (await hasSubvolume(dir))
-    await run(["btrfs", "subvolume", "delete", dataIn(dir)], signal).catch(async (error: unknown) => {
+    await runTool(["btrfs-delete", dir], signal).catch(async (error: unknown) => {
       if (!isSwarmError(error) || !(await hasNestedSubvolumes(dir, signal))) throw error;
       // Such a subvolume is deleted file by file.
       await setReadOnly(dir, false, signal);

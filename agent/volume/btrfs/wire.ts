@@ -29,10 +29,17 @@ export interface Offer {
   readonly largestBytes?: number;
   /** The snapshots that the target has. */
   readonly uuids: readonly string[];
-  /** The one that it would promote, or empty. */
+  /** The one that it received last, or empty. */
   readonly newest: string;
   /** It lacks the list of files that the labels name. */
   readonly needsList?: boolean;
+  readonly set?: SetRequest | undefined;
+}
+
+/** Asks for snapshots of the same instant. Each of the volumes has its own connection, with the same request. */
+export interface SetRequest {
+  readonly id: string;
+  readonly volumes: readonly string[];
 }
 
 export interface Plan {
@@ -93,11 +100,12 @@ export class Wire {
   }
 
   async offer(signal: AbortSignal): Promise<Offer> {
-    const { largestBytes, needsList, newest, uuids } = await this.message(signal);
+    const { largestBytes, needsList, newest, set, uuids } = await this.message(signal);
     if (typeof largestBytes === "number") this.onRoom?.(largestBytes);
     if (!Array.isArray(uuids) || uuids.length > OFFER_MAX || !uuids.every(isUuid)) throw malformed();
     if (newest !== "" && !isUuid(newest)) throw malformed();
-    return { uuids, newest, needsList: needsList === true };
+    if (set !== undefined && !isSetRequest(set)) throw malformed();
+    return { uuids, newest, needsList: needsList === true, ...(set && { set }) };
   }
 
   async plan(signal: AbortSignal): Promise<Plan> {
@@ -141,6 +149,11 @@ export function written(stream: Writable, bytes: Buffer): Promise<void> {
 
 function isUuid(value: unknown): value is string {
   return typeof value === "string" && UUID.test(value);
+}
+
+function isSetRequest(value: unknown): value is SetRequest {
+  const { id, volumes } = { ...(value as object) } as Readonly<Record<string, unknown>>;
+  return typeof id === "string" && Array.isArray(volumes) && volumes.every((name) => typeof name === "string");
 }
 
 function malformed(): SwarmError {

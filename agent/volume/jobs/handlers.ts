@@ -53,8 +53,8 @@ const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler
   remove: async (deps) => (await import("../remove-job.ts")).removeHandler(deps),
   removeImages: async (deps) => (await import("../remove-job.ts")).removeImagesHandler(deps.removeImages),
   sizedCopy: async ({ volumes }) => (await import("../btrfs/jobs.ts")).copyHandler(await volumes.sized()),
-  replicate: async ({ leases, volumes }) =>
-    (await import("../btrfs/jobs.ts")).replicateHandler(await volumes.sized(), leases.grantor),
+  replicate: async ({ containers, leases, volumes }) =>
+    (await import("../btrfs/jobs.ts")).replicateHandler(await volumes.sized(), leases.grantor, containers),
   lease: async ({ leases }) => (await leases.load()).handlers.lease,
   expireLease: async ({ leases }) => (await leases.load()).handlers.expireLease,
   snapshot: async (deps) => (await import("../btrfs/history/release-job.ts")).snapshotHandler(deps),

@@ -30,11 +30,14 @@ import { Activities } from "./activities.ts";
 import { type AssignedJob, AssignedJobs, type JobOwner, type JobStore } from "./assigned.ts";
 import { type PeerLink, openPipe, servePipe } from "./pipe.ts";
 import { type JobLeader, JobReports } from "./reports.ts";
+import type { ReusedLink } from "./reused-link.ts";
 import { StagedSweeper } from "./staged-sweeper.ts";
 
 const { FAILED, RUNNING, SUCCEEDED } = VolumeJobStatus_State;
 const FIRST_FRAME_MS_MAX = 10_000;
 const STOP_MS_MAX = 10_000;
+/** A NAT or firewall may forget a connection that is idle for longer. */
+const REUSE_MS_MAX = 10_000;
 
 /** The link must accept only the node with this ID. */
 export type DialPeer = (peer: { readonly addr: string; readonly nodeId: string }) => PeerLink;
@@ -135,12 +138,15 @@ export class VolumeJobs {
       this.#reports.set(job.id, status);
     };
     abort.signal.addEventListener("abort", () => this.#reports.forget(job.id), { once: true });
+    let reused: ReusedLink | undefined;
     const start = async (): ReturnType<JobHandler["run"]> => {
       if (this.#saved !== undefined) await abortable(this.#saved, signal);
       const handler = await this.#options.handlerOf(job);
+      if (job.work?.$case === "replicate" && job.work.value.intervalMs <= REUSE_MS_MAX)
+        reused = new (await import("./reused-link.ts")).ReusedLink(this.#options.clock);
       signal.throwIfAborted();
       update({});
-      const connect: JobRun["connect"] = () => this.#connect(assigned, member, signal);
+      const connect: JobRun["connect"] = () => this.#connect(assigned, { ...member, reused }, signal);
       const confirm: JobRun["confirm"] = () => this.#reports.confirm({ jobId: job.id, status }, signal);
       return handler.run({ ...assigned.latest, job, signal, progress: update, connect, confirm });
     };
@@ -160,11 +166,16 @@ export class VolumeJobs {
     } finally {
       scope.abort(new SwarmError("Cancelled", "the volume job has ended"));
       scope.release();
+      reused?.close();
       this.#sweep(member);
     }
   }
 
-  async #connect(assigned: AssignedJob, { dial }: Member, signal: AbortSignal): Promise<Duplex> {
+  async #connect(
+    assigned: AssignedJob,
+    { dial, reused }: Member & { readonly reused: ReusedLink | undefined },
+    signal: AbortSignal,
+  ): Promise<Duplex> {
     const { id: jobId, peerNodeId: nodeId } = assigned.job;
     const addr = await this.#assigned.until(() => assigned.latest.peerAddr || undefined, signal);
     const { peerName, peerProblem } = assigned.latest;
@@ -172,8 +183,9 @@ export class VolumeJobs {
       const reason = peerProblem || "it has not connected to the leader; check that its daemon is running";
       throw unavailable(`cannot copy from node ${peerName || nodeId}: ${reason}`);
     }
-    const call = { link: dial({ addr, nodeId }), jobId, peerName, clock: this.#options.clock };
-    return openPipe(call, signal).catch((error: unknown) => {
+    const link = reused?.open(addr, () => dial({ addr, nodeId })) ?? dial({ addr, nodeId });
+    return openPipe({ link, jobId, peerName, clock: this.#options.clock }, signal).catch((error: unknown) => {
+      reused?.close();
       if (peerProblem === "" || !isSwarmError(error, "Unavailable", "DeadlineExceeded")) throw error;
       throw rewrap(error, `${error.message}; ${peerProblem}`);
     });

@@ -9,9 +9,14 @@ import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 
 /** A task or standalone container, as the engine presents it. */
 export interface Writer {
-  view(): { readonly name: string; readonly mounts: readonly { readonly mount: Mount }[] };
+  view(): {
+    readonly name: string;
+    readonly state: { readonly status: string };
+    readonly mounts: readonly { readonly mount: Mount }[];
+  };
   running(): Container | undefined;
   pauseBriefly(): Promise<() => Promise<void>>;
+  lendFreezer(): Promise<{ readonly file: string; readonly release: () => void } | undefined>;
 }
 
 export interface Freeze {
@@ -34,7 +39,11 @@ export async function whileFrozen(
 ): Promise<void> {
   const { clock, limitMs } = freeze;
   parent.throwIfAborted();
-  const toPause = freeze.writers().filter((writer) => writer.running()?.isPaused() === false);
+  // One whose freezer is lent can be frozen although its status is "running". It is about to be thawed.
+  const toPause = freeze.writers().filter((writer) => {
+    const running = writer.running();
+    return running !== undefined && (!running.isPaused() || writer.view().state.status === "running");
+  });
   const controls = toPause.flatMap((writer) => writer.running()?.thawControl() ?? []);
   const watchdog = await startThawWatchdog(controls, limitMs + WATCHDOG_DELAY_MS);
   const resumes: (() => Promise<void>)[] = [];

@@ -8,6 +8,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { mock } from "node:test";
 import { replicateHandler } from "../../../agent/volume/btrfs/jobs.ts";
 import { pullReplica } from "../../../agent/volume/btrfs/pull.ts";
+import { VolumeTool } from "../../../native/index.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { ReplicateWork } from "../../../proto/gen/volume-jobs.ts";
 import { testJobRun } from "./jobs.ts";
@@ -25,14 +26,15 @@ function count(): void {
 }
 
 function counted<Args extends unknown[], Result>(original: (...args: Args) => Result): (...args: Args) => Result {
-  return (...args) => {
+  return function (this: unknown, ...args) {
     if (String(args).includes(replicaDir)) count();
-    return original(...args);
+    return original.apply(this, args);
   };
 }
 
 mock.method(fs, "rename", counted(fs.rename));
 mock.method(childProcess, "execFile", counted(childProcess.execFile));
+mock.method(VolumeTool.prototype, "run", counted(Reflect.get(VolumeTool.prototype, "run")));
 syncBuiltinESMExports();
 
 if (action === "promote") await replica.activate(2);

@@ -22,7 +22,7 @@ export async function* answerHistory(
     if (volume === undefined || kindOf(volume.record) !== "sized") return {};
     const pool = await sized.pool(volume, signal);
     const readable = (await pool.snapshots())
-      .filter(({ kind }) => kind !== "sent")
+      .filter(({ kind }) => kind !== "sent" && kind !== "pending")
       .map((each) => ({ ...each, id: idOf(each), path: dataIn(each.dir) }));
     const snapshots = [...readable, ...(await listHistory(pool)).map((each) => ({ ...each, path: "" }))]
       .map(({ createdAtMs, id, kind, path }) => HistorySnapshot.create({ id, kind, createdAtMs, path }))

@@ -7,7 +7,7 @@ import { addToHistory, listHistory } from "./entries.ts";
 import { SNAPSHOT_EVERY_MS } from "./retention.ts";
 
 /** Transfers at the same interval vary a little, and none of those must be skipped. */
-const GAP_MS_MIN = 0.9 * SNAPSHOT_EVERY_MS;
+export const GAP_MS_MIN: number = 0.9 * SNAPSHOT_EVERY_MS;
 
 /** Moves a superseded snapshot into the history, or else deletes it. Call it while holding `pool.editing`. */
 export async function keepOrDelete(pool: Pool, snapshot: Snapshot): Promise<void> {

@@ -56,13 +56,13 @@ export function newSnapshotId({ random }: Pick<PoolDeps, "random">): string {
   return Buffer.from(random.bytes(6)).toString("hex");
 }
 
-interface Target {
+export interface Target {
   readonly pool: Pool;
   readonly dir: string;
 }
 
 /** Gives `action` a temporary directory in each pool, and a signal that aborts when one of them is detached. */
-function withTemporaries(
+export function withTemporaries(
   { pools, signal }: { readonly pools: readonly Pool[]; readonly signal: AbortSignal },
   action: (targets: readonly Target[], signal: AbortSignal) => Promise<void>,
 ): Promise<void> {

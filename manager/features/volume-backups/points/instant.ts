@@ -1,5 +1,6 @@
 // Chooses among the snapshots of volumes that a container writes together. A database and its log fit only in snapshots
-// with the same ID, but each volume thins its own, and a replica receives each volume at another time. Pure.
+// with the same ID, but each volume thins its own, and a replica outside a group receives each at another time.
+// Pure.
 
 import type { HistorySnapshot } from "../../../../proto/gen/volume-history.ts";
 
