@@ -12,7 +12,7 @@ import type {
 import type { VolumeDisk } from "../../proto/gen/volumes.ts";
 import type { CopyState, VolumeRecord } from "./record.ts";
 
-export type JobProgress = Partial<Pick<VolumeJobStatus, "doneBytes" | "error" | "isBehind" | "totalBytes">>;
+export type JobProgress = Partial<Pick<VolumeJobStatus, "doneBytes" | "error" | "isBehind" | "totalBytes" | "why">>;
 export type JobResult = Partial<Pick<VolumeJobStatus, "doneBytes" | "snapshotId" | "totalBytes" | "warnings">>;
 
 export interface JobRun extends VolumeJobAssignment {

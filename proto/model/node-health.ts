@@ -1,7 +1,9 @@
 // A node's health: what keeps a manager from counting toward the quorum, and a node from being chosen for new data.
 // Quorum checks, predictions, placement and clients all decide by these functions, so that they agree. Pure.
 
+import { isReason } from "../base/reason.ts";
 import { ManagerStatus_Reachability } from "../gen/objects.ts";
+import type { VolumeJobStatus } from "../gen/volume-jobs.ts";
 import type { NormalizedNode } from "./objects.ts";
 
 export interface VoterHealth {
@@ -57,4 +59,12 @@ export function voterFaultsText<V extends VoterHealth>(voters: readonly V[], nam
  */
 export function isLowOnDisk({ description, managerStatus }: NormalizedNode): boolean {
   return description.diskNearlyFull || managerStatus?.isDiskFull === true;
+}
+
+/**
+ * Whether the latest attempt of the node's job failed because the node's disk is full. The reason alone could also be
+ * from its peer, or from a volume that the next attempt enlarges.
+ */
+export function hasRunOutOfSpace(node: NormalizedNode, { error, why }: VolumeJobStatus): boolean {
+  return isLowOnDisk(node) && error !== "" && isReason(why, "no-space");
 }

@@ -64,6 +64,14 @@ test("full disks are named until space is freed", async (t) => {
     await lab.run(...change());
   });
 
+  await t.test("it does not count as a spare", async () => {
+    await untilPasses(async () => {
+      assert.match((await lab.tsswarm("m1", ["whatif", "--down", "m3"])).stdout, /^LOST +quorum.*its disk is full/m);
+    });
+    await failsWith("m1", ["node", "demote", "m3"], /loss of quorum.*the disk is full on m2/);
+    assert.match((await lab.tsswarm("m1", ["status"])).stdout, /Manager disk full.* m2/);
+  });
+
   await t.test("a majority, through a healthy manager and a full one", async () => {
     await restartOnFullDisk("m3");
     await failsWith("m1", change(), /the disk is full on \S+(,| and) \S+, so free space there/);

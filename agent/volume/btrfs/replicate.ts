@@ -4,6 +4,7 @@ import { Backoff } from "../../../proto/base/backoff.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import { retry } from "../../../proto/base/retry.ts";
 import type { ReplicateWork } from "../../../proto/gen/volume-jobs.ts";
+import { reasonOf } from "../jobs/reason.ts";
 import type { LeaseGrantor } from "../lease/grantor.ts";
 import type { JobRun } from "../types.ts";
 import { pullReplica } from "./pull.ts";
@@ -37,7 +38,7 @@ export class Replicator {
     const onRetry = (error: unknown, attempt: number): void => {
       if (attempt === 1)
         logger.warn("failed to update a replica; retrying", { volume: job.volume, error: errorText(error) });
-      member.run.progress({ error: errorText(error) });
+      member.run.progress({ error: errorText(error), why: reasonOf(error) });
     };
     const member = { run: { ...run, progress: sparing(run.progress) }, work };
     using group = work.group.length > 1 ? this.#groups.join(member) : undefined;
@@ -59,7 +60,7 @@ export class Replicator {
       pull,
     );
     await transfer();
-    for (const { run } of members) run.progress({ error: "", doneBytes: 0, totalBytes: 0 });
+    for (const { run } of members) run.progress({ error: "", why: undefined, doneBytes: 0, totalBytes: 0 });
     const intervalMs = Math.min(...members.map(({ work }) => work.intervalMs));
     const restMs = Math.max(Math.min(REST.msMax, intervalMs * REST.share), startMs + intervalMs - clock.monotonicMs());
     const woken = new AbortController();

@@ -7,7 +7,6 @@ import { AssertionError } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import {
   SwarmError,
-  errorData,
   errorText,
   invalid,
   isSwarmError,
@@ -16,8 +15,6 @@ import {
   unavailable,
 } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import { because, type Reason } from "../../../proto/base/reason.ts";
-import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import type { AssignmentsMessage } from "../../../proto/gen/dispatcher.ts";
 import { type VolumeJob, VolumeJobStatus, VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
 import { isFinished, stagedIdOf } from "../../../proto/model/volume/jobs.ts";
@@ -29,6 +26,7 @@ import { repositoryTroubleOf } from "../../../proto/model/volume/repository.ts";
 import { Activities } from "./activities.ts";
 import { type AssignedJob, AssignedJobs, type JobOwner, type JobStore } from "./assigned.ts";
 import { type PeerLink, openPipe, servePipe } from "./pipe.ts";
+import { reasonOf } from "./reason.ts";
 import { type JobLeader, JobReports } from "./reports.ts";
 import type { ReusedLink } from "./reused-link.ts";
 import { StagedSweeper } from "./staged-sweeper.ts";
@@ -237,8 +235,4 @@ export class VolumeJobs {
       throw new SwarmError("PermissionDenied", "the volume job is not between these two nodes");
     return assigned;
   }
-}
-
-function reasonOf(error: unknown): Reason {
-  return errorData(error).reason ?? because(isDiskFull(error) ? "no-space" : "other");
 }

@@ -8,6 +8,8 @@ import { sizedOptions } from "../../../proto/model/volume/sized.ts";
 import type { WriteTx } from "../../persistence/store/tx.ts";
 import { isConvertJob } from "../../mechanisms/volumes/conversion/jobs.ts";
 import { isExpireJob } from "../../mechanisms/volumes/failover/expiry.ts";
+import { isTooFullToTakeOver } from "../../mechanisms/volumes/failover/full-disks.ts";
+import { leasedCopies } from "../../mechanisms/volumes/failover/leases.ts";
 import { storeReports } from "../../mechanisms/volumes/reports.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
 
@@ -31,7 +33,9 @@ export function finishVolumeJobs(tx: WriteTx, isSilent?: (nodeId: string) => boo
     )
     .slice(0, DEFAULTS.transactionChangesMax / 4);
   for (const job of jobs) {
-    const status = { ...job.status, state: VolumeJobStatus_State.SUCCEEDED, changedAtMs: tx.atMs };
+    const error = whyNoTakeOver(tx, job) ?? "";
+    const state = error === "" ? VolumeJobStatus_State.SUCCEEDED : VolumeJobStatus_State.FAILED;
+    const status = { ...job.status, state, error, changedAtMs: tx.atMs };
     tx.volumeJobs.update({ ...job, status });
     const disk = diskAfter(tx, job);
     if (disk === undefined) continue;
@@ -44,6 +48,14 @@ export function finishVolumeJobs(tx: WriteTx, isSilent?: (nodeId: string) => boo
 
 function hasLeaseExpired(tx: WriteTx, job: VolumeJob): boolean {
   return isExpireJob(job) && (tx.volumes.get(job.ownerId)?.protection?.failoverAtMs ?? Infinity) <= tx.atMs;
+}
+
+/** A standby's disk stays full when its home fails. */
+function whyNoTakeOver(tx: WriteTx, { nodeId, work }: VolumeJob): string | undefined {
+  const lease = work?.$case === "expireLease" ? tx.volumeJobs.get(work.value.leaseId) : undefined;
+  const standby = tx.nodes.get(nodeId);
+  if (lease === undefined || standby === undefined) return undefined;
+  return isTooFullToTakeOver(tx, leasedCopies(tx, lease), standby) ? "its disk is full" : undefined;
 }
 
 /** Returns undefined if the job leaves the node's copy as it is. */

@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
+import { parseContext } from "../../../deploy/client/contexts/parse.ts";
 import { BIN_DIR } from "../../../deploy/lab/process.ts";
 import type { Ran, RunOptions } from "../../cluster/support/program.ts";
 import type { TestLab } from "../../cluster/support/test-lab.ts";
@@ -41,6 +42,14 @@ export class Project {
   async useDeployer(...grants: readonly string[]): Promise<void> {
     const flags = ["--role", "deployer", "--stack", this.#name, ...grants.flatMap((grant) => ["--allow", grant])];
     this.#context = await this.#lab.run("user", "create", ...flags, this.#name);
+  }
+
+  /** Makes the manager the first endpoint of the deployer's context. */
+  async preferManager(node: string): Promise<void> {
+    const addr = await this.#lab.run("node", "inspect", "--format", "{{.ManagerStatus.Addr}}", node);
+    const context = parseContext(Buffer.from(this.#context ?? ""), "the test");
+    const endpoints = [...new Set([`tcp://${addr.trim()}`, ...context.endpoints])];
+    this.#context = JSON.stringify({ ...context, endpoints });
   }
 
   /** Runs the CLI in the project's directory. */

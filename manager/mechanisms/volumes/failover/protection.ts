@@ -20,6 +20,7 @@ import { copyChangeOf } from "../operations/sources.ts";
 import { desiredOptionsOf } from "../replicas/desired.ts";
 import type { DesiredJob } from "../replicas/desired-job.ts";
 import { type Expiry, expireJobOf, isRevoked, planExpiry } from "./expiry.ts";
+import { whyDisksPreventFailover } from "./full-disks.ts";
 import type { FailoverGroup } from "./group.ts";
 import { leaseOf, notArmed } from "./leases.ts";
 import { standbyFor } from "./standby.ts";
@@ -64,7 +65,8 @@ export function planProtection(tx: GatedTx, group: FailoverGroup, stalls: Stalls
   const before = homes.find(({ protection }) => protection !== undefined)?.protection;
   const disarmReason = armed === undefined ? (before?.disarmReason ?? "") : "";
   const declined = expiry.error === undefined ? undefined : withCause("its standby cannot take over", expiry.error);
-  const lasting = obstacle ?? (armed === undefined ? notArmed(kept?.status.error || disarmReason) : declined);
+  const full = isAbsent || standby === undefined ? undefined : whyDisksPreventFailover(tx, homes, standby);
+  const lasting = obstacle ?? full ?? (armed === undefined ? notArmed(kept?.status.error || disarmReason) : declined);
   const isBehind = lasting === undefined && armed?.status.isBehind === true;
   const problem = lasting ?? (isBehind ? BEHIND : "");
   const shuttingDown = isShuttingDown(tx, owner.nodeId);

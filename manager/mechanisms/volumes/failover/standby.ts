@@ -19,11 +19,14 @@ import { copyChangeOf } from "../operations/sources.ts";
 import { whyCannotTakeOver } from "../placement/rule.ts";
 import { nodeArgument } from "../remedies/options.ts";
 import { areReplicatedTogether, promotionsOn } from "../replicas/promotion.ts";
+import { isTooFullToTakeOver } from "./full-disks.ts";
 import type { FailoverGroup } from "./group.ts";
 import { isLease, leaseOf, leasedCopies } from "./leases.ts";
 import { type GatedTx, supportsGroups } from "./support.ts";
 
 type Copies = readonly NormalizedVolumeCopy[];
+
+const LAST_RANK = 5;
 
 /** Returns the reason instead if there is none. It prefers the current standby, then free space, then another zone. */
 export function standbyFor(tx: GatedTx, group: FailoverGroup): NormalizedNode | string {
@@ -36,8 +39,11 @@ export function standbyFor(tx: GatedTx, group: FailoverGroup): NormalizedNode | 
   const lease = leaseOf(tx, owner);
   const isReady = node.status.state === NodeStatus_State.READY;
   if (!isReady && lease?.armed !== true) return `its node ${nodeName(node)} is not ready, and holds no lease`;
-  const rank = (each: NormalizedNode): number =>
-    each.id === lease?.nodeId ? 0 : (zoneOf(each) === zoneOf(node) ? 2 : 1) + (isLowOnDisk(each) ? 2 : 0);
+  const rank = (each: NormalizedNode): number => {
+    const preference =
+      each.id === lease?.nodeId ? 0 : (zoneOf(each) === zoneOf(node) ? 2 : 1) + (isLowOnDisk(each) ? 2 : 0);
+    return preference + (isTooFullToTakeOver(tx, homes, each) ? LAST_RANK : 0);
+  };
   const jobs = homes
     .flatMap(({ id }) => tx.volumeJobs.byOwner(id))
     .filter(({ nodeId, work }) => work?.$case === "replicate" && (isReady || nodeId === lease?.nodeId));

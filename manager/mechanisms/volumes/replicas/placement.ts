@@ -6,7 +6,7 @@ import type { UnixMs } from "../../../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { VolumeDisk_State } from "../../../../proto/gen/volumes.ts";
-import { isLowOnDisk } from "../../../../proto/model/node-health.ts";
+import { hasRunOutOfSpace, isLowOnDisk } from "../../../../proto/model/node-health.ts";
 import { isDown, zoneOf } from "../../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { diskStateOf, lineageOf } from "../../../../proto/model/volume/epoch.ts";
@@ -165,7 +165,7 @@ function goodUntil(tx: ReadTx, replicated: Ruled, job: NormalizedVolumeJob, stal
   const { home, options } = replicated;
   const node = tx.nodes.get(job.nodeId);
   if (node === undefined || node.spec.availability === NodeSpec_Availability.DRAIN) return -Infinity;
-  if (!couldRunOn(tx, replicated, node) || hasFailed(job)) return -Infinity;
+  if (!couldRunOn(tx, replicated, node) || hasFailed(job) || hasRunOutOfSpace(node, job.status)) return -Infinity;
   if (isDown(node)) return stalls.deadline({ fromMs: node.status.downAtMs ?? 0, limitMs: REPLACE_AFTER_MS });
   const source = tx.nodes.get(home.nodeId);
   // No other node would do better while the home is unavailable.
