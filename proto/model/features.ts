@@ -167,7 +167,7 @@ export const FEATURES: readonly Feature[] = [
   {
     level: 5,
     what: "the growth of a volume",
-    fields: ["VolumeCopy.disk.growthLimitBytes?", "VolumeCopy.disk.growthObstacle?"],
+    fields: ["volume.disk.growthLimitBytes?", "volume.disk.growthObstacle?"],
     otherwise: "store",
   },
   // If an older manager drops them, a rollback with data only has less to choose its snapshots by.

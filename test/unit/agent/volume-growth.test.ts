@@ -26,7 +26,11 @@ test("many volumes fit a small disk, and data that fits gets a size that fits", 
 
 test("a terabyte takes few steps", () => {
   let [capacityBytes, steps] = [256 * MIB, 0];
-  for (; capacityBytes < TIB; steps++) capacityBytes = plan(0.39, {}, capacityBytes).toBytes;
+  for (; capacityBytes < TIB; steps++) {
+    const next = plan(0.39, {}, capacityBytes);
+    assert.ok(next.kind === "grow");
+    capacityBytes = next.toBytes;
+  }
   assert.ok(steps <= 18, `${steps} steps`);
   assert.deepEqual(plan(0.5), { kind: "stay" });
 });
