@@ -75,7 +75,9 @@ export async function ensureVolume(
   }
   if (hasGrowthOption(options)) {
     const { imageDirectoryBytes, withChosenSize } = await import("./btrfs/auto/first-size.ts");
-    const filling = { name, options, awaitsLimit, dataBytes: await imageDirectoryBytes(request.image, signal) };
+    // A quota has not counted the image's files, so the volume grows for them once it has its limit.
+    const dataBytes = awaitsLimit ? 0 : await imageDirectoryBytes(request.image, signal);
+    const filling = { name, options, awaitsLimit, dataBytes };
     return catalog.create({ ...fields, options: await withChosenSize(volumes.staging, filling) }, signal);
   }
   const owner = mayBeOnPlugin(request) ? await ownerOf(deps, name, signal) : undefined;

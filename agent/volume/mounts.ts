@@ -93,9 +93,13 @@ export class VolumeMounts {
     const dirs = [];
     for (const [index, use] of named.entries()) {
       const owner = uses[index]?.name === "" ? containerId : "";
-      dirs.push(
-        await this.#catalog.withLock(use.name, () => this.#prepare(use, { containerId, owner }, signal), signal),
-      );
+      const prepare = (): Promise<string> =>
+        this.#catalog.withLock(use.name, () => this.#prepare(use, { containerId, owner }, signal), signal);
+      if (use.stack === undefined || !hasGrowthOption(use.options)) dirs.push(await prepare());
+      else {
+        const { onceLimitAllows } = await import("./btrfs/auto/grow.ts");
+        dirs.push(await onceLimitAllows(await this.#deps.volumes.sized(), prepare, signal));
+      }
     }
     return dirs;
   }

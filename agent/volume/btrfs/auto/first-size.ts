@@ -69,10 +69,10 @@ export async function imageDirectoryBytes(image: ImageDirectory | undefined, sig
   return bytes;
 }
 
-function overLimit(name: string, leastBytes: number): SwarmError {
+export function overLimit(name: string, leastBytes: number): SwarmError {
   return new SwarmError(
     "ResourceExhausted",
-    `the data does not fit into volume ${name}: raise its option ${MAX_SIZE_OPTION} to at least ${printBytes(leastBytes)}`,
+    `the data does not fit into volume ${name}, which needs ${printBytes(leastBytes)}: raise its option ${MAX_SIZE_OPTION} or its deployer's --limit-volume-size`,
     { reason: because("no-space") },
   );
 }

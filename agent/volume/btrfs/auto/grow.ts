@@ -5,6 +5,8 @@ import { join } from "node:path";
 import type { ImageDirectory } from "../../../../native/index.ts";
 import { assert } from "../../../../proto/base/assert.ts";
 import { roomOnDisk } from "../../../../proto/base/disk-space.ts";
+import { hasReason } from "../../../../proto/base/errors.ts";
+import { retry } from "../../../../proto/base/retry.ts";
 import { leastSizeBytes } from "../../../../proto/model/volume/auto-size.ts";
 import { changedAtOf } from "../../../../proto/model/volume/directory.ts";
 import { withGrowthLimit } from "../../../../proto/model/volume/sized.ts";
@@ -20,8 +22,12 @@ import { spaceOf } from "../image.ts";
 import { borrowSomeRoom } from "../in-place/room.ts";
 import type { Pool } from "../pool.ts";
 import { type SizedVolumes, optionsOf } from "../sized-volumes.ts";
-import { imageDirectoryBytes } from "./first-size.ts";
+import { imageDirectoryBytes, overLimit } from "./first-size.ts";
 import { DISK_PERCENT_MAX, DISK_PERCENT_ROOMY, type Plan, type Usage, planGrowth } from "./plan.ts";
+
+/** The leader hands out a quota in portions, and sends the next one soon after a volume was created or has grown. */
+export const LIMIT_WAIT_MS = 5_000;
+const LIMIT_POLL_MS = 500;
 
 export function growsByItself(record: VolumeRecord): boolean {
   const isSizedHome = kindOf(record) === "sized" && copyOf(record).state === "active";
@@ -74,8 +80,18 @@ export async function growForFiles(
   for (const source of sources) bytes += await imageDirectoryBytes(source, signal);
   if (bytes === 0) return;
   const { capacityBytes, growthLimitBytes = 0 } = optionsOf(record);
-  const toBytes = Math.min(growthLimitBytes, leastSizeBytes((await spaceOf(path)).usedBytes + bytes));
+  const { availableBytes, usedBytes } = await spaceOf(path);
+  const leastBytes = leastSizeBytes(usedBytes + bytes);
+  const toBytes = Math.min(growthLimitBytes, leastBytes);
+  if (bytes > availableBytes + Math.max(0, toBytes - capacityBytes)) throw overLimit(record.name, leastBytes);
   if (toBytes > capacityBytes) await growVolume(await sized.pool(volume, signal), { record, save, toBytes }, signal);
+}
+
+/** Repeats `prepare` while it lacks space, for as long as the leader needs to send a new volume its limit. */
+export function onceLimitAllows<T>(sized: SizedVolumes, prepare: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  const retryIf = (error: unknown): boolean => hasReason(error, "no-space");
+  const attemptsMax = LIMIT_WAIT_MS / LIMIT_POLL_MS;
+  return retry({ clock: sized.deps.clock, signal, delay: LIMIT_POLL_MS, attemptsMax, retryIf }, prepare);
 }
 
 export function limitGrowthHandler(sized: SizedVolumes): JobHandler {

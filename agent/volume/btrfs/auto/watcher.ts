@@ -11,7 +11,7 @@ import { FREEZE_MS_MAX, type HistoryDeps } from "../history/take.ts";
 import { holdsSpace } from "../history/thin.ts";
 import type { Pool } from "../pool.ts";
 import type { SizedVolumes } from "../sized-volumes.ts";
-import { growOnce, growsByItself, planFor, usageOf } from "./grow.ts";
+import { LIMIT_WAIT_MS, growOnce, growsByItself, planFor, usageOf } from "./grow.ts";
 import { LiveSize } from "./live-size.ts";
 import { type Usage, isFullOfHistory, isTight } from "./plan.ts";
 
@@ -22,8 +22,6 @@ export interface WatcherDeps extends HistoryDeps {
 const WATCH_MS_MAX = 1_000;
 /** Writers are paused if the volume would be full within this time. */
 const PAUSE_AHEAD_MS = 5_000;
-/** The leader hands out a quota in portions, and sends the next one soon after a volume was created or has grown. */
-const LIMIT_WAIT_MS = 5_000;
 const PAUSES_MAX = 6;
 const RETRY_MS = 5_000;
 
