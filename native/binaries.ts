@@ -18,7 +18,7 @@ export function defaultVolumePath(): string {
   return builtProgram("tsswarm-volume");
 }
 
-/** The supervisor restarts HAProxy, wireguard-go or a volume's guard, and stores its output. */
+/** The supervisor restarts HAProxy, wireguard-go, the lease keeper or a volume's guard, and stores its output. */
 export function defaultSupervisorPath(): string {
   return builtProgram("tsswarm-supervisor");
 }

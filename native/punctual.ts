@@ -1,18 +1,27 @@
 // Keeps a small process on time on an overloaded host.
 
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { setPriority } from "node:os";
 import { libc } from "./ffi.ts";
 
-/** MCL_CURRENT and MCL_ONFAULT: pages stay in memory once they have been used. */
-const LOCK_USED_PAGES = 1 | 4;
+/** Pages stay in memory once they have been used. */
+const MLOCK_ONFAULT = 1;
+/** The read-only mappings of files. The heap must stay unlocked, because V8 aborts if it cannot discard a page. */
+const CODE_MAPPING = /^([\da-f]+)-([\da-f]+) r-.. .* \//gm;
 
+/** Inside a container each step may be denied, and the process then competes like any other. */
 export function stayPunctual(): void {
-  libc<(flags: number) => number>("int mlockall(int flags)")(LOCK_USED_PAGES);
+  const mlock2 = libc<(start: bigint, bytes: bigint, flags: number) => number>(
+    "int mlock2(uintptr_t start, size_t bytes, unsigned int flags)",
+  );
+  for (const [, first, end] of readFileSync("/proc/self/maps", "utf8").matchAll(CODE_MAPPING)) {
+    const start = BigInt(`0x${first}`);
+    mlock2(start, BigInt(`0x${end}`) - start, MLOCK_ONFAULT);
+  }
   for (const step of [() => setPriority(-20), () => writeFileSync("/proc/self/oom_score_adj", "-1000")])
     try {
       step();
     } catch {
-      // Inside a container they may be denied, and the process then competes like any other.
+      // The step was denied, which only makes a delay more likely.
     }
 }

@@ -16,6 +16,8 @@ const MOUNT = "src=data,dst=/data,volume-opt=size=256M,volume-opt=replicas=2,vol
 const WRITER = "while echo row >> /data/rows; do sleep 0.2; done";
 
 const lab = await openTestLab({ name: "short", managers: 3, workers: 0 });
+// The test watches the cluster through m1.
+await lab.create("db", "--constraint", "node.hostname!=m1", "--mount", MOUNT, "tsswarm/demo:1", "sh", "-c", WRITER);
 let froze = false;
 const watch = setInterval(() => (froze ||= NODES.some((node) => isFrozen(lab, node))), 100);
 after(() => clearInterval(watch));
@@ -25,7 +27,6 @@ const signalAll = (signal: NodeJS.Signals) => {
 };
 
 test("a pause of all daemons, their restarts and killed keepers leave the lease armed", async () => {
-  await lab.create("db", "--mount", MOUNT, "tsswarm/demo:1", "sh", "-c", WRITER);
   const task = await running(lab, "db");
   const pair = await untilProtected(lab, "data");
   const lease = shortLeaseOf(lab, pair.home) ?? assert.fail("the lease is not short");

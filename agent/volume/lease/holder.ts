@@ -242,7 +242,9 @@ export class LeaseHolder {
     this.#confirm(held, confirming.signal).catch(() => undefined);
     try {
       for (const watch = new TermWatch(bootMs()); held.end === undefined;) {
-        const cause = watch.whyEnds(termOf(lease.id), {
+        const term = termOf(lease.id);
+        if (term?.isReleased === true) return (held.end = REPLACED).reason;
+        const cause = watch.whyEnds(term, {
           nowMs: bootMs(),
           hasWriters: volumesOf(lease).some(hasWriters),
         });

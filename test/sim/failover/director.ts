@@ -19,6 +19,7 @@ const RECOVERY_MS = 300_000;
 export const FAILOVER_MS = 130_000;
 
 export interface Scenario extends Settings {
+  readonly isPrecedingRelease?: boolean;
   /** Begins while the volume is protected. */
   readonly play: (director: Director, roles: { readonly home: Host; readonly standby: Host }) => Promise<unknown>;
 }
@@ -90,9 +91,14 @@ export class Director {
     const { daemon } = host;
     if (daemon === undefined) return;
     daemon.stopping = what;
-    await this.disarm(host);
-    if (what === "daemon") host.killDaemon();
-    else {
+    if (what === "daemon") {
+      daemon.process.run(() => {
+        daemon.book.isStopped = true;
+        daemon.book.publish();
+      });
+      if (daemon.holder.lease?.isShort !== true) await this.disarm(host);
+      host.killDaemon();
+    } else {
       await this.wait(60_000, () => daemon.mayShutDown);
       host.powerOff();
     }

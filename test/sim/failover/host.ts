@@ -2,6 +2,7 @@
 
 import type { Guard, Lease, LeaseRecord } from "../../../agent/volume/lease/types.ts";
 import { defined } from "../../../proto/base/assert.ts";
+import { VERSION } from "../../../proto/model/levels.ts";
 import { GUARD_DELAY_MS, SHORT } from "../../../proto/model/volume/lease.ts";
 import type { NodeJobs } from "../backups/node-jobs.ts";
 import { SimProcess } from "../process.ts";
@@ -23,6 +24,7 @@ export class Host {
   daemon: Daemon | undefined;
   savedLease: Lease | undefined;
   hasPower = false;
+  engineVersion: string = VERSION;
   /** How long it takes to write the lease, and to store a received snapshot. */
   diskMs: number = DISK_MS;
   /** The real time of its replica's snapshot. */

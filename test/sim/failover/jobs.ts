@@ -67,7 +67,7 @@ async function grant({ daemon, job, signal, update }: Run, work: LeaseWork): Pro
   await daemon.standby
     .grant(lease, ({ isBehind }) => update({ isBehind }), signal)
     .catch((error: unknown) => fail({ update }, error));
-  if (!isSwarmError(signal.reason, "Unavailable")) daemon.standby.drop(job.id);
+  if (!isSwarmError(signal.reason, "Unavailable")) daemon.standby.release(job.id);
 }
 
 function expire({ daemon, signal, update }: Run, work: ExpireLeaseWork): Promise<void> {

@@ -70,8 +70,16 @@ export const OUTAGES: Readonly<Record<string, Scenario>> = {
     },
   },
   "a failover is cancelled": {
+    maxLossSeconds: 120,
     play: async (director, { home, standby }) => {
       director.world.links.cut(home.id, [MANAGERS]);
+      // Only a forced failover leaves time to cancel it, while the standby waits for the lease to expire.
+      await director.wait(15_000);
+      home.keeper.route = "relayed";
+      await director.wait(1_000);
+      director.send((control) =>
+        control.failoverVolume({ name: VOLUME, nodeRef: "", force: true, dryRun: false }, LOCAL),
+      );
       await director.isChosen(standby);
       director.heal();
       await director.expect("the old writer stops", 30_000, () => !home.hasWriter);

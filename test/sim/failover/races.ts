@@ -6,6 +6,7 @@ import { MANAGERS } from "./links.ts";
 
 export const RACES: Readonly<Record<string, Scenario>> = {
   "replication slows down and stalls while the home cannot disarm": {
+    isPrecedingRelease: true,
     play: async (director, { home, standby }) => {
       const { snapshotMs } = standby;
       standby.diskMs = 8_000;

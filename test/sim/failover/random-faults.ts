@@ -34,7 +34,7 @@ export async function randomFaults(director: Director): Promise<void> {
     }
     director.heal();
     await director.wait(15_000);
-    update(director, { maxLossSeconds: pick(random, [50, 120]), replicas: random.int(2, 4) });
+    update(director, { maxLossSeconds: pick(random, [15, 50, 120]), replicas: random.int(2, 4) });
     await director.wait(5_000);
     await director.isProtected();
     failovers.isExcused = false;
@@ -56,6 +56,8 @@ function outagesOf(director: Director, random: Random): Readonly<Record<string, 
         );
     },
     pause: ({ daemon }) => daemon?.process.pause(),
+    "kill the keeper": ({ keeper }) => keeper.kill(),
+    "relay the renewals": ({ keeper }) => (keeper.route = keeper.route === "direct" ? "relayed" : "direct"),
     "slow the disk": (host) => (host.diskMs = random.int(1_000, 70_000)),
   };
 }

@@ -32,7 +32,7 @@ export class Session {
   hooks(): AgentHooks {
     const host = this.#host;
     return {
-      describe: () => ({ shuttingDown: host.daemon?.stopping === "host" }),
+      describe: () => ({ engineVersion: host.engineVersion, shuttingDown: host.daemon?.stopping === "host" }),
       isBusy: () => host.hasWriter && this.#world.scheduler.nowMs < this.#awayMs + STOP_GRACE_MS,
       session: ({ awaitsHandover, hasMovingTasks, node }) => {
         if (host.daemon)

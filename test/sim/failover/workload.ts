@@ -5,6 +5,7 @@ import { createRoot } from "../../../manager/mechanisms/ca/authority.ts";
 import { rootCaObject } from "../../../manager/mechanisms/ca/tokens.ts";
 import { theCluster } from "../../../manager/persistence/store/lookups.ts";
 import { defined } from "../../../proto/base/assert.ts";
+import { OLDEST_LEVEL, firstReleaseOfLevel } from "../../../proto/model/levels.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
 import { ManualClock } from "../../support/time/manual-clock.ts";
@@ -20,6 +21,7 @@ import { FailoverChecks } from "./checks.ts";
 import { Director, type Scenario } from "./director.ts";
 import { GROUPS } from "./groups.ts";
 import { Host } from "./host.ts";
+import { KEEPERS } from "./keepers.ts";
 import { Links } from "./links.ts";
 import { OUTAGES } from "./outages.ts";
 import { RACES } from "./races.ts";
@@ -28,9 +30,14 @@ import { STALE_MANAGERS } from "./stale-managers.ts";
 import { type World, serviceSpec } from "./world.ts";
 
 /** The order gives each its seed, which test/mutants/failover-mutants.ts refers to. */
-const SCENARIOS = Object.entries({ ...OUTAGES, ...RACES, ...STALE_MANAGERS, ...GROUPS });
-/** Of this many consecutive seeds, the first play the scenarios, and the rest have random faults. Every second cycle has a group of volumes. */
+const SCENARIOS = Object.entries({ ...OUTAGES, ...RACES, ...STALE_MANAGERS, ...KEEPERS, ...GROUPS });
+/**
+ * Of this many consecutive seeds, the first play the scenarios, and the rest have random faults. Every second cycle has a
+ * group of volumes.
+ */
 const CYCLE = 50;
+/** In these seeds, the workers run the preceding release, whose leases are not short. */
+const PRECEDING_SEEDS = { first: 101, last: 100 + Object.keys({ ...OUTAGES, ...RACES, ...STALE_MANAGERS }).length };
 
 export function failoverWorkload(deps: WorkloadDeps): Workload {
   const workers = new Map<string, Host>();
@@ -74,7 +81,12 @@ export function failoverWorkload(deps: WorkloadDeps): Workload {
       const [title, scenario] = SCENARIOS[(deps.seed - 1) % CYCLE] ?? ["random faults", { play: randomFaults }];
       deps.trace(`scenario: ${title}`);
       agents = stage.agents;
-      return play(new Director(world, stage), { isGroup: (deps.seed - 1) % (2 * CYCLE) >= CYCLE, ...scenario });
+      const director = new Director(world, stage);
+      if (scenario.isPrecedingRelease ?? (deps.seed >= PRECEDING_SEEDS.first && deps.seed <= PRECEDING_SEEDS.last)) {
+        for (const host of workers.values()) host.engineVersion = firstReleaseOfLevel(OLDEST_LEVEL);
+        return play(director, { ...scenario, isGroup: false });
+      }
+      return play(director, { isGroup: (deps.seed - 1) % (2 * CYCLE) >= CYCLE, ...scenario });
     },
     act: () => Promise.resolve(),
     repair: () => Promise.resolve(),

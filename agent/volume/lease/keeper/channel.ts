@@ -44,10 +44,11 @@ export function renewalIn(message: Message): ShortRenewal | undefined {
 }
 
 export function grantIn(message: Message): ShortGrant | undefined {
-  const { clockId, deadlineMs, isWaived, lengthMs, sentMs, snapshotMs } = message;
+  const { clockId, deadlineMs, isReleased, isWaived, lengthMs, sentMs, snapshotMs } = message;
   if (typeof clockId !== "string" || !isTime(sentMs) || !isTime(lengthMs)) return undefined;
   if (!isTime(deadlineMs) || !isTime(snapshotMs)) return undefined;
-  return { clockId, sentMs, lengthMs, deadlineMs, snapshotMs, isWaived: isWaived === true };
+  const flags = { isReleased: isReleased === true, isWaived: isWaived === true };
+  return { clockId, sentMs, lengthMs, deadlineMs, snapshotMs, ...flags };
 }
 
 function isTime(value: unknown): value is number {

@@ -89,7 +89,8 @@ export class Granter {
       expiresMs: Math.max(expiresMs, untilMs),
       waivedUntilMs: isWaived ? Math.max(waivedUntilMs, untilMs) : waivedUntilMs,
     });
-    return { clockId, sentMs, lengthMs, deadlineMs, snapshotMs: snapshotMs ?? 0, isWaived };
+    const isReleased = this.#order.releasedMs !== undefined;
+    return { clockId, sentMs, lengthMs, deadlineMs, snapshotMs: snapshotMs ?? 0, isWaived, isReleased };
   }
 
   #save(change: Partial<Ledger>): void {

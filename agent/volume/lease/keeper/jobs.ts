@@ -57,7 +57,7 @@ export function shortLeaseHandler(deps: ShortJobDeps): Required<JobHandler> {
         return await standby.grant(lease, report, signal);
       } finally {
         // The lease outlives a daemon that stops.
-        if (!isSwarmError(parent.reason, "Unavailable")) standby.drop(id);
+        if (!isSwarmError(parent.reason, "Unavailable")) standby.release(id);
         scope.abort(unavailable("the lease has ended"));
       }
     },

@@ -4,6 +4,7 @@
 import type { Clock } from "../../../../proto/base/clock.ts";
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import type { ExpireLeaseWork } from "../../../../proto/gen/volume-jobs.ts";
+import { SHORT } from "../../../../proto/model/volume/lease.ts";
 import type { LeaseGrantor } from "../grantor.ts";
 import { isBehind, snapshotMsOf } from "./granter.ts";
 import type { OrderBook } from "./order-book.ts";
@@ -50,7 +51,7 @@ export class StandbyOrders {
         book.standbys.set(lease.id, { ...lease, stamps: lease.volumes.map(() => null) });
   }
 
-  /** Has the lease granted, and reports on it until the signal aborts. It stays granted until `drop`. */
+  /** Has the lease granted, and reports on it until the signal aborts. It stays granted until `release`. */
   async grant(lease: GrantedLease, report: (status: GrantStatus) => void, signal: AbortSignal): Promise<never> {
     const { board, book, clock, grantor, marks } = this.#deps;
     const { id, volumes } = lease;
@@ -59,8 +60,8 @@ export class StandbyOrders {
     if (!book.standbys.has(id)) {
       await marks.create(lease);
       book.standbys.set(id, { ...lease, found: "new", stamps: volumes.map(() => null) });
-      book.publish();
     }
+    this.change(id, { releasedMs: undefined });
     for (;;) {
       const order = book.standbys.get(id);
       if (order === undefined || order.end === "drop") throw preconditionError("the standby has ended the lease");
@@ -76,7 +77,7 @@ export class StandbyOrders {
   }
 
   /** Changes nothing once the lease has been dropped. */
-  change(leaseId: string, change: Partial<Pick<StandbyOrder, "end" | "home" | "stamps">>): void {
+  change(leaseId: string, change: Partial<Pick<StandbyOrder, "end" | "home" | "releasedMs" | "stamps">>): void {
     const { book } = this.#deps;
     const order = book.standbys.get(leaseId);
     if (order === undefined || order.end === "drop") return;
@@ -84,8 +85,12 @@ export class StandbyOrders {
     book.publish();
   }
 
-  drop(leaseId: string): void {
-    this.change(leaseId, { end: "drop" });
+  /**
+   * For a lease that the leader has removed. It is granted a little longer, because the home's daemon must run to disarm
+   * it. That is safe, because a promotion closes it first.
+   */
+  release(leaseId: string): void {
+    this.change(leaseId, { releasedMs: this.#deps.bootMs() });
   }
 
   /** Returns the function to call once the replica has on disk all that the home wrote before this call. */
@@ -136,7 +141,7 @@ export class StandbyOrders {
     const { board, book, clock } = this.#deps;
     for (;;) {
       const orders = [...book.standbys.values()].filter(({ volumes }) => volumes.some(({ name }) => name === volume));
-      for (const { id } of orders) this.drop(id);
+      for (const { id } of orders) this.change(id, { end: "drop" });
       if (orders.every(({ id }) => this.#isOver(board.ledger(id).read()))) return;
       await clock.sleep(POLL_MS, signal);
     }
@@ -151,7 +156,10 @@ export class StandbyOrders {
       // Should the ledger be deleted, the next keeper must assume the worst.
       if (ledger !== undefined) book.standbys.set(id, { ...order, found: ledger.isClosed ? "void" : "behind" });
       if (order.end === "drop" && this.#isOver(ledger)) await this.#remove(id);
-      else if (!this.#claimed.has(id) && bootMs() - this.#leaderlessMs > UNCLAIMED_MS_MAX) this.drop(id);
+      else if (order.releasedMs !== undefined) {
+        const endMs = Math.min(order.releasedMs + SHORT.daemonPauseMs, ledger?.expiresMs ?? 0);
+        if (bootMs() >= endMs) this.change(id, { end: "drop" });
+      } else if (!this.#claimed.has(id) && bootMs() - this.#leaderlessMs > UNCLAIMED_MS_MAX) this.release(id);
     }
   }
 

@@ -20,6 +20,8 @@ export interface ShortGrant extends Pick<ShortRenewal, "clockId" | "lengthMs" | 
   /** The standby has everything that was written before this time. */
   readonly snapshotMs: number;
   readonly isWaived: boolean;
+  /** The leader has removed the lease, so the home must disarm it. */
+  readonly isReleased: boolean;
 }
 
 /** The home's latest grant, with the latest deadline of all its grants. */
@@ -70,6 +72,8 @@ export interface StandbyOrder extends GrantedLease {
   readonly stamps: readonly (Stamp | null)[];
   /** Close the lease if it is in sync, once it has expired or now. "drop" closes it in any state. */
   readonly end?: "drop" | "expire" | "revoke" | undefined;
+  /** When its job was removed. */
+  readonly releasedMs?: number | undefined;
   /** The home's image port, if it can be reached without the daemons. */
   readonly home?: { readonly host: string; readonly port: number } | undefined;
 }
