@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { seededRandom } from "../../proto/base/random.ts";
 import { numberInEnv } from "../support/whole-number.ts";
-import { untilProtected } from "../volumes/support/protection.ts";
+import { FAILOVER_OPTIONS, untilProtected } from "../volumes/support/protection.ts";
 import { bringBack } from "./support/failover/actions.ts";
 import { FailoverDatabase, PAIR, QUORUM } from "./support/failover/database.ts";
 import { FAULTS } from "./support/failover/faults.ts";
@@ -14,7 +14,7 @@ const SEED = numberInEnv("TSSWARM_TEST_SEED") ?? 12;
 const KINDS = process.env["TSSWARM_TEST_KINDS"]?.split(",") ?? Object.keys(FAULTS);
 const MAX_LOSS_MS = 60_000;
 const random = seededRandom(SEED);
-const database = await FailoverDatabase.open("auto", "1G");
+const database = await FailoverDatabase.open("auto", `volume-opt=size=1G,${FAILOVER_OPTIONS}`);
 const { clients, lab } = database;
 
 async function meet(kind: string): Promise<string> {

@@ -2,11 +2,10 @@
 // complete again, and every member must have every acknowledged row.
 
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { before, test } from "node:test";
 import { errorText } from "../../proto/base/errors.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
-import { Machines, succeeded } from "./support/machines.ts";
+import { Machines } from "./support/machines.ts";
 import { debianArchive } from "./support/patroni-base.ts";
 import { PatroniCluster } from "./support/patroni-cluster.ts";
 import { Writers } from "./support/patroni-writers.ts";
@@ -45,12 +44,7 @@ async function untilPromoted(): Promise<void> {
 
 before(() =>
   verified(async () => {
-    for (const user of ["superuser", "replication", "app"]) {
-      const words = ["secret", "create", `pg_${user}_password`, "-"];
-      succeeded(words, await lab.tsswarm(lab.entryNode, words, { input: `${randomBytes(24).toString("hex")}\n` }));
-    }
-    await machines.run(["import", archive, "tsswarm/debian:1"]);
-    await cluster.deploy("tsswarm/debian:1");
+    await cluster.install(archive);
     await writers.start();
   }),
 );

@@ -1,4 +1,4 @@
-// Uses WordPress over HTTP as its administrator, through the port that the lab's manager publishes.
+// Uses WordPress over HTTP as its administrator, through the published port of the lab's entry node.
 
 import assert from "node:assert/strict";
 import type { TestLab } from "../../cluster/support/test-lab.ts";
@@ -14,7 +14,7 @@ export interface Media {
 export interface WordpressClient {
   readonly origin: string;
   /** Passes the flags to curl, and rejects on an error status. */
-  readonly request: (path: string, flags?: readonly string[]) => Promise<string>;
+  readonly request: (path: string, flags?: readonly string[], input?: string) => Promise<string>;
   /** Installs WordPress and logs in. */
   readonly install: () => Promise<void>;
   /** The flags that authorize a request to the REST API. */
@@ -31,7 +31,11 @@ export function wordpressClient(lab: TestLab): WordpressClient {
   async function request(path: string, flags: readonly string[] = [], input = ""): Promise<string> {
     const jar = `${lab.scratch}/cookies`;
     const curl = ["curl", "-sS", "--fail-with-body", "--noproxy", "*", "-b", jar, "-c", jar];
-    const { code, stderr, stdout } = await lab.on("m1", [...curl, ...flags, origin + path], { input });
+    // WordPress knows only one origin.
+    const entry = ["--connect-to", `::${lab.address(lab.entryNode)}:`];
+    const { code, stderr, stdout } = await lab.on(lab.entryNode, [...curl, ...entry, ...flags, origin + path], {
+      input,
+    });
     assert.equal(code, 0, `${path}: ${stderr}${stdout}`);
     return stdout;
   }

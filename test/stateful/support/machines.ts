@@ -28,7 +28,7 @@ export class Machines {
   #managers: readonly string[];
   #unlockKey: string | undefined;
 
-  private constructor(lab: TestLab, tsswarm: string) {
+  constructor(lab: TestLab, tsswarm = `${BIN_DIR}/tsswarm`) {
     this.lab = lab;
     this.names = lab.lab.nodes.map(({ name }) => name);
     this.#tsswarm = tsswarm;

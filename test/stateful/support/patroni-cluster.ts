@@ -1,8 +1,9 @@
 // The Patroni example in a lab, deployed as the stack "pg": its members, their roles and their rows.
 
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { eventually } from "../../cluster/support/timeouts.ts";
-import type { Machines } from "./machines.ts";
+import { type Machines, succeeded } from "./machines.ts";
 import { EXAMPLE_DIR } from "./patroni-base.ts";
 import type { Member } from "./peer-cluster.ts";
 
@@ -14,6 +15,17 @@ export class PatroniCluster {
 
   constructor(machines: Machines) {
     this.#machines = machines;
+  }
+
+  /** Creates what the example needs, and deploys it. `archive` is its base image. */
+  async install(archive: string): Promise<void> {
+    const { lab } = this.#machines;
+    for (const user of ["superuser", "replication", "app"]) {
+      const words = ["secret", "create", `pg_${user}_password`, "-"];
+      succeeded(words, await lab.tsswarm(lab.entryNode, words, { input: `${randomBytes(24).toString("hex")}\n` }));
+    }
+    await this.#machines.run(["import", archive, "tsswarm/debian:1"]);
+    await this.deploy("tsswarm/debian:1");
   }
 
   async deploy(baseImage: string): Promise<void> {

@@ -48,14 +48,18 @@ export class Writers {
 
   /** Waits until each client on these nodes has had more inserts acknowledged than the one that may be in flight. */
   async untilWriting(nodes: readonly string[]): Promise<void> {
-    const waits = this.#files(nodes).map((path) => {
+    await Promise.all(this.waits(nodes));
+  }
+
+  /** One such wait for each client. */
+  waits(nodes: readonly string[]): readonly Promise<unknown>[] {
+    return this.#files(nodes).map((path) => {
       const before = idsIn(path).length;
       return eventually(
         () => (idsIn(path).length > before + 1 ? true : undefined),
         () => `${path} grows`,
       );
     });
-    await Promise.all(waits);
   }
 
   #files(nodes: readonly string[]): readonly string[] {

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { runProgram } from "../../../cluster/support/program.ts";
 import { type TestLab, openTestLab } from "../../../cluster/support/test-lab.ts";
-import { FAILOVER_OPTIONS, isFrozen } from "../../../volumes/support/protection.ts";
+import { isFrozen } from "../../../volumes/support/protection.ts";
 import { succeeded } from "../machines.ts";
 import { amcheck, clientCommand } from "../pgbench.ts";
 import { DATA_DIR, IMAGE_CHANGES, postgresArchive } from "../postgres-image.ts";
@@ -33,8 +33,12 @@ export class FailoverDatabase {
     this.clients = new Clients(lab, PAIR);
   }
 
-  static async open(name: string, size: string): Promise<FailoverDatabase> {
-    const lab = await openTestLab({ name, managers: 3, workers: 1 });
+  static async open(name: string, options: string): Promise<FailoverDatabase> {
+    return FailoverDatabase.deploy(await openTestLab({ name, managers: 3, workers: 1 }), options);
+  }
+
+  /** `options` are those of the volume's mount. */
+  static async deploy(lab: TestLab, options: string): Promise<FailoverDatabase> {
     lab.entryNode = "m2";
     const archive = `${lab.scratch}/postgres.tar`;
     await writeFile(archive, postgresArchive());
@@ -42,7 +46,7 @@ export class FailoverDatabase {
     await lab.create(
       "db",
       ...QUORUM.flatMap((node) => ["--constraint", `node.hostname!=${node}`]),
-      ...["--mount", `source=data,target=${DATA_DIR},volume-opt=size=${size},${FAILOVER_OPTIONS}`],
+      ...["--mount", `source=data,target=${DATA_DIR},${options}`],
       ...["--publish", "5432:5432", "--publish", `mode=host,published=${HOST_PORT},target=5432`],
       ...["--health-cmd", "pg_isready --host=127.0.0.1 --username=postgres --timeout=20"],
       ...["--health-interval", "3s", "--health-start-period", "2m", IMAGE],
