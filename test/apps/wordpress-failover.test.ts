@@ -66,7 +66,7 @@ async function posts(): Promise<ReadonlyMap<string, string>> {
 }
 
 test("up protects the database and the uploads on one node", async () => {
-  assert.match(await blog.run("up"), /share a node/);
+  assert.match(await blog.run("up"), /blog_db, blog_web .* share one node/);
   await install();
   const installedMs = Date.now();
   const pair = await untilProtected(lab, "blog_db");

@@ -5,6 +5,7 @@ import type { FileList } from "./part.ts";
 export const SLOW_UNIT_TESTS: FileList = {
   "replication/raft-storage-crash.test.ts": "simulates a crash at every disk call",
   "replication/replicated-log-faults.test.ts": "random disk and network faults",
+  "lease/model.test.ts": "thousands of random runs of a lease",
   "orchestrator/orchestrator-properties.test.ts": "thousands of random histories",
   "orchestrator/update-properties.test.ts": "thousands of random updates",
   "orchestrator/modes-properties.test.ts": "thousands of random jobs",
