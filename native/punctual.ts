@@ -1,7 +1,6 @@
 // Keeps a small process on time on an overloaded host.
 
-import { readFileSync, writeFileSync } from "node:fs";
-import { setPriority } from "node:os";
+import { readFileSync, writeFile } from "node:fs";
 import { libc } from "./ffi.ts";
 
 /** Pages stay in memory once they have been used. */
@@ -18,10 +17,10 @@ export function stayPunctual(): void {
     const start = BigInt(`0x${first}`);
     mlock2(start, BigInt(`0x${end}`) - start, MLOCK_ONFAULT);
   }
-  for (const step of [() => setPriority(-20), () => writeFileSync("/proc/self/oom_score_adj", "-1000")])
-    try {
-      step();
-    } catch {
-      // The step was denied, which only makes a delay more likely.
-    }
+  libc<(which: number, who: number, nice: number) => number>("int setpriority(int which, int who, int nice)")(
+    0,
+    0,
+    -20,
+  );
+  writeFile("/proc/self/oom_score_adj", "-1000", () => undefined);
 }

@@ -10,7 +10,7 @@ import { jobHandlers } from "../volume/jobs/handlers.ts";
 import { VolumeJobs } from "../volume/jobs/jobs.ts";
 import type { StoredJobsOptions } from "../volume/jobs/stored.ts";
 import { VolumeLeases } from "../volume/lease/leases.ts";
-import type { LeasesOptions } from "../volume/lease/types.ts";
+import type { LeasesOptions } from "../volume/lease/paths.ts";
 import { LocalVolumes } from "../volume/local.ts";
 import { VolumePlugins } from "../volume/plugins/plugins.ts";
 import { copyOf } from "../volume/record.ts";

@@ -1,6 +1,7 @@
 // Two real keepers renew and grant a short lease for two volumes, whose writer runs in a real fence.
 
 import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { bootTimeMs } from "../../native/index.ts";
@@ -33,7 +34,12 @@ test("a lease outlasts its keepers, is waived while one replica is behind, and c
   assert.equal(home.size(), size);
 });
 
-test("without a direct connection, the daemons relay long renewals", async (t) => {
-  const { term } = await shortLease(t, { isDirect: false });
+test("without a direct connection the daemons relay long renewals, also for the keeper of a new release", async (t) => {
+  const { dirs, home, term } = await shortLease(t, { isDirect: false });
   assert.equal(term()?.lengthMs, LEASE_MS);
+  writeFileSync(`${dirs.standby}/release`, "earlier");
+  await home.until(() => readFileSync(`${dirs.standby}/release`, "utf8") !== "earlier");
+  const replacedMs = bootTimeMs();
+  await home.until(() => (term()?.sentMs ?? 0) > replacedMs);
+  assert.equal(home.leader.disarms, 0);
 });

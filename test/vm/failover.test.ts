@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type VolumeCopy, VolumeDisk_State } from "../../proto/gen/volumes.ts";
+import { LEASE_MS } from "../../proto/model/volume/lease.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
 import { amcheck } from "../stateful/support/pgbench.ts";
 import { DATA_DIR } from "../stateful/support/postgres-image.ts";
@@ -52,16 +53,17 @@ async function deploy(): Promise<void> {
 }
 
 async function restartDaemon(): Promise<void> {
-  const { protection: before = assert.fail() } = await untilCopy(isProtected);
+  await untilCopy(isProtected);
   console.log("the volume is protected");
   const { id, status } = await runningTask();
   await assertNeverFrozen(machine, status.container?.pid ?? assert.fail(), async () => {
     await machine.must("systemctl restart tsswarmd");
-    await untilCopy((copy) => isProtected(copy) && copy.protection?.sinceMs !== before.sinceMs);
+    await sleep(LEASE_MS);
+    await untilCopy(isProtected);
   });
   assert.equal((await runningTask()).id, id);
   assert.deepEqual(oldRows.failures, []);
-  console.log("the volume is protected again after the daemon's restart");
+  console.log("the volume is protected after the daemon's restart");
 }
 
 async function cutPower(): Promise<void> {

@@ -12,9 +12,9 @@ import { copyOf } from "../record.ts";
 import { FenceGuard, groupGuard } from "./guard.ts";
 import { LeaseHolder, REPLACED } from "./holder.ts";
 import { fileBoard, termPath } from "./keeper/files.ts";
-import { type LeasePaths, cgroupOf, keyOf } from "./paths.ts";
+import { type LeasePaths, type LeasesOptions, cgroupOf, keyOf } from "./paths.ts";
 import { leaseRecord } from "./records.ts";
-import { type Guard, type Lease, type LeaseLeader, type LeasesOptions, volumesOf } from "./types.ts";
+import { type Guard, type Lease, type LeaseLeader, volumesOf } from "./types.ts";
 
 export class Homes {
   readonly #options: LeasesOptions & LeasePaths & { readonly leader: LeaseLeader };

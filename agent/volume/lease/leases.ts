@@ -17,9 +17,8 @@ import { LeaseGrantor } from "./grantor.ts";
 import type { LeaseHolder } from "./holder.ts";
 import type { StandbyOrder } from "./keeper/types.ts";
 import { SessionLeader } from "./leader.ts";
-import { cgroupOf, leasePaths } from "./paths.ts";
+import { type LeasesOptions, cgroupOf, leasePaths } from "./paths.ts";
 import type { LeaseService } from "./service.ts";
-import type { LeasesOptions } from "./types.ts";
 
 const POLL_MS = 100;
 const ADDRESSES_MAX = 1_024;

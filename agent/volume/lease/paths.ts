@@ -1,9 +1,25 @@
-// Where a node keeps its leases, its keeper and its fences.
+// What a node's leases need from it, and where it stores them, its keeper and its fences.
 
 import { join } from "node:path";
 import { FENCE_PREFIX } from "../../../native/index.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import type { Random } from "../../../proto/base/random.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
-import type { LeasesOptions } from "./types.ts";
+import type { LocalVolumes } from "../local.ts";
+import type { SetRefusing } from "./types.ts";
+
+export interface LeasesOptions {
+  readonly volumes: Pick<LocalVolumes, "get" | "named" | "writersOf">;
+  readonly setRefusing: SetRefusing;
+  readonly isMember: () => boolean;
+  readonly stateDir: string;
+  readonly runDir: string;
+  readonly cgroupParent: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
 
 export interface LeasePaths {
   /** The homes' records, and the standby's marks. */

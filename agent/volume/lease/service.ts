@@ -18,9 +18,8 @@ import { KeeperProcess } from "./keeper/process.ts";
 import { StandbyOrders } from "./keeper/standby-orders.ts";
 import type { Orders } from "./keeper/types.ts";
 import type { SessionLeader } from "./leader.ts";
-import type { LeasePaths } from "./paths.ts";
+import type { LeasePaths, LeasesOptions } from "./paths.ts";
 import { readLeases } from "./records.ts";
-import type { LeasesOptions } from "./types.ts";
 
 export interface LeaseServiceOptions extends LeasesOptions, LeasePaths, Pick<ShortJobDeps, "addressOf"> {
   readonly grantor: LeaseGrantor;
@@ -50,9 +49,9 @@ export class LeaseService {
   }
 
   private constructor(options: LeaseServiceOptions) {
-    const { addressOf, clock, grantor, keeperDir, leader, random, recordsDir } = options;
+    const { addressOf, clock, grantor, keeperDir, leader, logger, random, recordsDir } = options;
     const homes = (this.homes = new Homes(options));
-    const keeper = (this.keeper = new KeeperProcess({ dir: keeperDir, marksDir: recordsDir, clock }));
+    const keeper = (this.keeper = new KeeperProcess({ dir: keeperDir, marksDir: recordsDir, clock, logger }));
     const board = fileBoard(keeperDir);
     const homeOrders = (): Orders["homes"] =>
       Object.fromEntries(homes.holders.flatMap((holder) => Object.entries(holder.orders())));
@@ -105,7 +104,7 @@ export class LeaseService {
       if (this.#book.isEmpty) return keeper.stop(() => !this.#book.isEmpty, this.#signal);
       keeper.mount();
       this.#book.publish();
-      await keeper.ensure(this.#signal);
+      await keeper.ensure(this.#book.leaseIds, this.#signal);
     };
     return this.#steps.run(step, this.#signal);
   }

@@ -1,29 +1,13 @@
 // What the two sides of a volume's lease exchange, and what the home needs from its node.
 
-import type { Clock } from "../../../proto/base/clock.ts";
-import type { Logger } from "../../../proto/base/log.ts";
-import type { Random } from "../../../proto/base/random.ts";
 import type { DisarmVolumeLeaseResponse, VolumeLeaseRequest } from "../../../proto/gen/volume-jobs.ts";
 import type { Grant } from "../../../proto/model/volume/lease.ts";
-import type { LocalVolumes } from "../local.ts";
 
 /** Resolves with false if it does not apply to the container, or not yet. */
 export type SetRefusing = (
   container: { readonly id: string; readonly pid: number },
   refuses: boolean,
 ) => Promise<boolean>;
-
-export interface LeasesOptions {
-  readonly volumes: Pick<LocalVolumes, "get" | "named" | "writersOf">;
-  readonly setRefusing: SetRefusing;
-  readonly isMember: () => boolean;
-  readonly stateDir: string;
-  readonly runDir: string;
-  readonly cgroupParent: string;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-}
 
 export interface Lease {
   /** The ID of its job. */

@@ -7,7 +7,7 @@ import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileBoard } from "../../../agent/volume/lease/keeper/files.ts";
 import { VolumeLeases } from "../../../agent/volume/lease/leases.ts";
-import type { LeasesOptions } from "../../../agent/volume/lease/types.ts";
+import type { LeasesOptions } from "../../../agent/volume/lease/paths.ts";
 import type { JobProgress, JobRun } from "../../../agent/volume/types.ts";
 import { socketPair } from "../../../native/socket-pair.ts";
 import { supervisorPid } from "../../../native/supervisor.ts";
@@ -62,6 +62,7 @@ export async function shortLease(t: TestContext, { isDirect = true } = {}) {
   };
   await home.until(() => home.leader.isArmed);
   return {
+    dirs,
     home,
     standby,
     state,

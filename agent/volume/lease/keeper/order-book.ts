@@ -38,8 +38,12 @@ export class OrderBook {
     this.standbys = new Map(adopted.map((order) => [order.id, order]));
   }
 
+  get leaseIds(): readonly string[] {
+    return [...this.standbys.keys(), ...Object.keys(this.#deps.homes())];
+  }
+
   get isEmpty(): boolean {
-    return this.standbys.size === 0 && Object.keys(this.#deps.homes()).length === 0;
+    return this.leaseIds.length === 0;
   }
 
   publish(): void {

@@ -7,6 +7,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { detachTmpfs, mountPrivateTmpfs, signalSupervisor, startSupervisor } from "../../../../native/index.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
+import type { Logger } from "../../../../proto/base/log.ts";
 import { GREETING, type Handover, KEEPER_SOCKET, send } from "./channel.ts";
 
 /** The keeper changes it every second. */
@@ -19,8 +20,6 @@ const ENTRY = new URL(
 const NODE_FLAGS = ["--max-semi-space-size=1", "--v8-pool-size=1"];
 /** A keeper without a heartbeat for this many checks is replaced. A pause of the daemon adds none. */
 const MISSED_CHECKS_MAX = 40;
-/** A new keeper needs the daemon to reconnect, so that of another release stays until the daemon has started. */
-const REPLACE_AFTER_MS = 15_000;
 const HANDOVER_MS_MAX = 5_000;
 const POLL_MS = 20;
 
@@ -28,17 +27,18 @@ export interface KeeperProcessOptions {
   readonly dir: string;
   readonly marksDir: string;
   readonly clock: Clock;
+  readonly logger: Logger;
 }
 
 export class KeeperProcess {
   readonly #options: KeeperProcessOptions;
-  readonly #startedMs: number;
+  /** The open relays, each of which shows that both daemons of its lease run. */
+  readonly #relays = new Set<Handover>();
   readonly #release = `${fileURLToPath(ENTRY)} ${statSync(ENTRY).mtimeMs}`;
   #heartbeat = { changedMs: 0, missed: 0 };
 
   constructor(options: KeeperProcessOptions) {
     this.#options = options;
-    this.#startedMs = options.clock.monotonicMs();
   }
 
   /** Call it before writing to the directory. */
@@ -50,14 +50,17 @@ export class KeeperProcess {
   }
 
   /** Call it regularly while there are orders. Calls must not overlap with each other or with `stop`. */
-  async ensure(signal: AbortSignal): Promise<void> {
-    const { clock, dir, marksDir } = this.#options;
+  async ensure(leaseIds: readonly string[], signal: AbortSignal): Promise<void> {
+    const { dir, logger, marksDir } = this.#options;
     const changedMs = statSync(join(dir, HEARTBEAT_FILE), { throwIfNoEntry: false })?.mtimeMs ?? 0;
     this.#heartbeat = { changedMs, missed: changedMs === this.#heartbeat.changedMs ? this.#heartbeat.missed + 1 : 0 };
     if (signalSupervisor(dir, "retry")) {
       const isOutdated = readFileSync(join(dir, RELEASE_FILE), "utf8") !== this.#release;
-      const replaces = isOutdated && clock.monotonicMs() - this.#startedMs > REPLACE_AFTER_MS;
-      if (!replaces && this.#heartbeat.missed < MISSED_CHECKS_MAX) return;
+      // A new keeper can reconnect only through the daemons.
+      const isRelayed = (id: string): boolean => this.#relays.values().some(({ leaseId }) => leaseId === id);
+      const hangs = this.#heartbeat.missed >= MISSED_CHECKS_MAX;
+      if (hangs) logger.error("the lease keeper does not respond; restarting it", { log: join(dir, "stderr.log") });
+      else if (!isOutdated || !leaseIds.every(isRelayed)) return;
       await this.#kill(signal);
     }
     this.#heartbeat.missed = 0;
@@ -78,6 +81,8 @@ export class KeeperProcess {
   connect(handover: Handover): Socket {
     const local = connect(join(this.#options.dir, KEEPER_SOCKET));
     send(local, handover);
+    if (handover.socket === undefined) this.#relays.add(handover);
+    local.once("close", () => this.#relays.delete(handover));
     return local;
   }
 

@@ -5,7 +5,6 @@ import type { Clock } from "../../../../proto/base/clock.ts";
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import type { ExpireLeaseWork } from "../../../../proto/gen/volume-jobs.ts";
 import { SHORT } from "../../../../proto/model/volume/lease.ts";
-import type { LeaseGrantor } from "../grantor.ts";
 import { isBehind, snapshotMsOf } from "./granter.ts";
 import type { OrderBook } from "./order-book.ts";
 import { steadied } from "./steadied.ts";
@@ -20,7 +19,8 @@ export interface StandbyOrdersDeps {
   readonly book: Pick<OrderBook, "publish" | "standbys">;
   readonly board: Board;
   readonly marks: Marks;
-  readonly grantor: Pick<LeaseGrantor, "forgetEarlierDaemon" | "wake">;
+  /** See LeaseGrantor. */
+  readonly grantor: Readonly<Record<"forgetEarlierDaemon" | "wake", (volume: string) => void>>;
   readonly hasLeader: () => boolean;
   readonly bootMs: () => number;
   readonly clock: Clock;

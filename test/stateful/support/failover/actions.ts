@@ -62,6 +62,10 @@ export async function untilDisarmed({ home, lab }: Scene): Promise<void> {
   await lab.until((view) => view.volumes("data").find(({ protection }) => protection?.lost));
 }
 
+export async function untilBehind({ lab }: Scene): Promise<void> {
+  await lab.until((view) => view.volumes("data").find(({ protection }) => protection?.isBehind));
+}
+
 export async function outlastsLease({ clients, home }: Scene): Promise<void> {
   await sleep(LEASE_MS + 5_000);
   await clients.untilWritten(home);

@@ -11,6 +11,7 @@ import {
   outlastsLease,
   powerOff,
   signalDaemon,
+  untilBehind,
   untilDisarmed,
   untilFrozen,
   whileStalled,
@@ -68,7 +69,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   },
   replication: {
     outcome: "runs",
-    apply: (scene) => whileStalled(scene, () => untilDisarmed(scene).then(() => runsWithoutQuorum(scene))),
+    apply: (scene) => whileStalled(scene, () => untilBehind(scene).then(() => runsWithoutQuorum(scene))),
   },
   power: { outcome: "fails over", apply: (scene) => powerOff(scene, [scene.home]) },
   partition: cut("both"),
@@ -98,12 +99,12 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     assert.match((await scene.lab.tsswarm(scene.home, ["volume", "unfence", "data"])).stderr, /then add --force/);
     await onHome(scene, "volume", "unfence", "data", "--force");
   }),
+  // The standby waives the maximum loss without a leader.
   "maximum-loss": {
-    outcome: "fails over",
+    outcome: "runs",
     apply: async (scene) => {
       await powerOff(scene, QUORUM);
-      await whileStalled(scene, () => untilFrozen(scene).then(() => powerOff(scene, [scene.home])));
-      await bringBack(scene, QUORUM);
+      await whileStalled(scene, () => outlastsLease(scene).then(() => outlastsLease(scene)));
     },
   },
   "daemon-stop": { outcome: "runs", apply: (scene) => scene.lab.stop(scene.home).then(() => outlastsLease(scene)) },

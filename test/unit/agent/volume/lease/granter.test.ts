@@ -15,8 +15,13 @@ function standby(found: Mark = "new") {
   let order: StandbyOrder = { id: "l", volumes: [], maxLossMs: 15_000, found, stamps: [null, null] };
   const deps = {
     bootMs: () => state.nowMs,
-    ledger: { read: () => state.ledger, write: (value: Ledger) => void (state.ledger = value), remove: () => undefined },
-    writeMark: (mark: Mark) => new Promise<void>((done) => state.writes.push(done)).then(() => void (state.disk = mark)),
+    ledger: {
+      read: () => state.ledger,
+      write: (value: Ledger) => void (state.ledger = value),
+      remove: () => undefined,
+    },
+    writeMark: (mark: Mark) =>
+      new Promise<void>((done) => state.writes.push(done)).then(() => void (state.disk = mark)),
   };
   let granter = new Granter(deps, order);
   const follow = (change: Partial<StandbyOrder> = {}) => granter.follow((order = { ...order, ...change }));
@@ -32,9 +37,11 @@ function standby(found: Mark = "new") {
       granter = new Granter(deps, order);
     },
     sync: async () => {
-      for (follow(); state.writes.length > 0; follow()) {
+      follow();
+      while (state.writes.length > 0) {
         state.writes.shift()?.();
         await new Promise(setImmediate);
+        follow();
       }
     },
   };
