@@ -95,7 +95,17 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
     ["does not wait for a hung daemon's watchdog", 5, "hostAnswers === true", "false"],
   ],
   "mechanisms/volumes/failover/shutdown.ts": [
-    ["lets a host shut down before the move", 7, "protection !== undefined &&", "false &&"],
+    [
+      "lets a host shut down before the move",
+      7,
+      "function awaitsShutdownMove(tx: ReadTx, node: NormalizedNode): boolean {",
+      "function awaitsShutdownMove(tx, node) { return false;",
+    ],
+    ["gives up a handover with its first target", 33, "failed.committed ||", "true ||"],
+  ],
+  "mechanisms/volumes/moves/protected-source.ts": [
+    ["ends the lease before the handover's final copy", 29, "return isPaused &&", "return false &&"],
+    ["ends the lease at the handover's commit", 34, "copy?.retirement === undefined ||", "true ||"],
   ],
   "features/state-backup/restore-volumes.ts": [["restores armed leases", 20, "!isEpochJob(job)", "false"]],
 };

@@ -17,7 +17,7 @@ import { Hosts } from "./hosts.ts";
 import { Operators } from "./operators.ts";
 import type { Workload, WorkloadDeps } from "./workload.ts";
 
-async function* noWorkloads({ streamId }: StreamRequest): AsyncGenerator<StreamFrame> {
+export async function* noWorkloads({ streamId }: StreamRequest): AsyncGenerator<StreamFrame> {
   yield { frame: { $case: "accept", value: await Promise.resolve(streamId) } };
   yield { frame: { $case: "workloads", value: Workloads.create() } };
 }

@@ -24,13 +24,15 @@ import { Host } from "./host.ts";
 import { KEEPERS } from "./keepers.ts";
 import { Links } from "./links.ts";
 import { OUTAGES } from "./outages.ts";
+import { PLANNED } from "./planned.ts";
+import { rebootHooks } from "./planned-operations.ts";
 import { RACES } from "./races.ts";
 import { randomFaults } from "./random-faults.ts";
 import { STALE_MANAGERS } from "./stale-managers.ts";
 import { type World, serviceSpec } from "./world.ts";
 
 /** The order gives each its seed, which test/mutants/failover-mutants.ts refers to. */
-const SCENARIOS = Object.entries({ ...OUTAGES, ...RACES, ...STALE_MANAGERS, ...KEEPERS, ...GROUPS });
+const SCENARIOS = Object.entries({ ...OUTAGES, ...RACES, ...STALE_MANAGERS, ...KEEPERS, ...GROUPS, ...PLANNED });
 /**
  * Of this many consecutive seeds, the first play the scenarios, and the rest have random faults. Every second cycle has a
  * group of volumes.
@@ -51,6 +53,7 @@ export function failoverWorkload(deps: WorkloadDeps): Workload {
   });
   // The worst case is a slow clock on the home, which is the first worker until a failover or a move.
   for (const id of WORKERS) workers.set(id, new Host(world, id, workers.size === 0 ? 0.95 : 1.05));
+  const [title, scenario] = SCENARIOS[(deps.seed - 1) % CYCLE] ?? ["random faults", { play: randomFaults }];
   let agents: readonly SimAgent[] = [];
   return {
     faults: { managers: false, agents: false, tasks: false },
@@ -61,6 +64,7 @@ export function failoverWorkload(deps: WorkloadDeps): Workload {
     agentHooks: (nodeId) => [
       defined(workers.get(nodeId), nodeId).session.hooks(),
       taskReporter(world, { nodeId, table: new NetworkTableCopy() }),
+      ...(title in PLANNED ? [rebootHooks()] : []),
     ],
     fill: async (store) => {
       const random = deps.fork();
@@ -78,7 +82,6 @@ export function failoverWorkload(deps: WorkloadDeps): Workload {
       failovers.afterEvent();
     },
     script: (stage) => {
-      const [title, scenario] = SCENARIOS[(deps.seed - 1) % CYCLE] ?? ["random faults", { play: randomFaults }];
       deps.trace(`scenario: ${title}`);
       agents = stage.agents;
       const director = new Director(world, stage);

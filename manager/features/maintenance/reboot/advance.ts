@@ -18,7 +18,8 @@ import type { NormalizedVolumeMove } from "../../../../proto/model/volume/object
 import { isReadyToVote } from "../../../persistence/replication/membership-view.ts";
 import { startMove } from "../../../lifecycle/volumes/move.ts";
 import type { ReadTx, WriteTx } from "../../../persistence/store/tx.ts";
-import { isHome } from "../../../mechanisms/volumes/copies.ts";
+import { copyOn, isHome } from "../../../mechanisms/volumes/copies.ts";
+import { awaitsProtection } from "../../../mechanisms/volumes/moves/protected-source.ts";
 import { beginRestart, judge, restartBlocker } from "../restart.ts";
 import { type Run, current, isStalled, progressOf, setMaintenance, setOrder, setState, setStep } from "../run.ts";
 import { isAway, servicesToRecover, whyBusy, whyNotRecovered, whyUnable } from "./conditions.ts";
@@ -32,6 +33,8 @@ const RETURN_MINUTES = 15;
 const BUSY_MS = 15 * 60_000;
 const SWITCH_MS = 60 * 60_000;
 const DOWNTIME_MS = 60_000;
+/** How long a switch waits for its volumes to be protected again, as after the reboot of their standby. */
+const PROTECTION_MS = 5 * 60_000;
 
 /** A step's next state. */
 type Next = readonly [state: Step, message?: string | undefined];
@@ -106,6 +109,8 @@ function prepare(run: RebootRun, step: MaintenanceStep, node: NormalizedNode): N
   );
   if (outage !== undefined) return wait(`it would cause downtime (${outage.text})`, DOWNTIME_MS);
   const [next] = switchesOn(tx, node);
+  const exposed = next?.group.volumes.find((name) => awaitsProtection(copyOn(tx, node, name)));
+  if (exposed !== undefined && !isStalled(run, PROTECTION_MS)) return wait(`volume ${exposed} is not protected yet`);
   const waiting = next === undefined ? order(run, step, node) : beginSwitch(run, step, next);
   return waiting === undefined ? [next === undefined ? Step.RESTARTING : Step.PREPARING] : wait(waiting);
 }

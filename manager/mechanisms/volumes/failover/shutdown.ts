@@ -12,7 +12,7 @@ import { failsOver } from "../../../../proto/model/volume/sized.ts";
 import type { NewId } from "../../passes/pass.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { groupsOn } from "../moves/group.ts";
-import { isArriving } from "../moves/protected-source.ts";
+import { awaitsProtection, isArriving } from "../moves/protected-source.ts";
 import { OPEN_MOVES_MAX, newMove, openMoveCount } from "../moves/start.ts";
 import { canLeave, switchesOn } from "../moves/switches.ts";
 import { bookAfterMoves, chooseTarget } from "../moves/target.ts";
@@ -76,11 +76,8 @@ export function awaitsHandover(tx: ReadTx, node: NormalizedNode): boolean {
 
 /** A move returns to its source if the target fails to activate, and a volume that stays needs an armed lease. */
 function isHandingOver(tx: ReadTx, node: NormalizedNode): boolean {
-  const awaitsLease = (copy: NormalizedVolumeCopy): boolean => {
-    const { name, protection } = copy;
-    if (awaitsActivation(copy)) return hasFailover(tx, name);
-    return protection !== undefined && protection.standbyNodeId !== "" && protection.problem !== "";
-  };
+  const awaitsLease = (copy: NormalizedVolumeCopy): boolean =>
+    awaitsActivation(copy) ? hasFailover(tx, copy.name) : awaitsProtection(copy);
   return (
     awaitsShutdownMove(tx, node) ||
     tx.volumeMoves.bySource(node.id).some((move) => isArriving(tx, move) && movesFailoverVolume(tx, move)) ||

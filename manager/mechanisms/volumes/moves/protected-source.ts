@@ -39,6 +39,11 @@ export function leasedEpochOf(tx: ReadTx, home: NormalizedVolumeCopy): number {
   return work.others.find(({ name }) => name === home.name)?.epoch ?? work.epoch;
 }
 
+/** Whether the home has a standby, which cannot take over yet. */
+export function awaitsProtection({ protection }: NormalizedVolumeCopy): boolean {
+  return protection !== undefined && protection.standbyNodeId !== "" && protection.problem !== "";
+}
+
 /** Whether a committed move may still return to this copy, which therefore keeps its armed lease and its jobs. */
 export function mayBeReturnedTo(tx: ReadTx, copy: NormalizedVolumeCopy | undefined): boolean {
   if (copy?.retirement === undefined || leaseOf(tx, copy)?.armed !== true) return false;

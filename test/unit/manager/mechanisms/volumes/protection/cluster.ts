@@ -6,8 +6,7 @@ import { VolumeLeaseRequest } from "../../../../../../proto/gen/volume-jobs.ts";
 import { EpochCluster, replicated } from "../../../../../support/clusters/epoch-cluster.ts";
 import type { SpecOptions } from "../../../../../support/clusters/volume-cluster.ts";
 
-export function unarmedCluster(options: SpecOptions = {}): EpochCluster {
-  const cluster = new EpochCluster();
+export function unarmedCluster(options: SpecOptions = {}, cluster = new EpochCluster()): EpochCluster {
   cluster.nowMs = Date.UTC(2030, 0, 1);
   for (const id of ["a", "b", "c"])
     cluster.changeNode(id, (node) => ({

@@ -6,7 +6,8 @@ import { awaitsHandover } from "../../../../../../manager/mechanisms/volumes/fai
 import { ManagerStatus } from "../../../../../../proto/gen/objects.ts";
 import { VolumeMove_Phase } from "../../../../../../proto/gen/volume-moves.ts";
 import type { EpochCluster } from "../../../../../support/clusters/epoch-cluster.ts";
-import { arm, protectedCluster } from "./cluster.ts";
+import { RebootCluster } from "../../../../../support/clusters/reboot-cluster.ts";
+import { arm, protectedCluster, unarmedCluster } from "./cluster.ts";
 
 const { FINISHING, STARTING, STOPPING } = VolumeMove_Phase;
 const isHeld = ({ view }: EpochCluster, id: string) => awaitsHandover(view, view.nodes.get(id) ?? assert.fail(id));
@@ -71,4 +72,18 @@ test("when a whole cluster shuts down, the managers outlast the protected tasks,
   cluster.settle();
   cluster.settle(600_000);
   assert.deepEqual([isHeld(cluster, "c"), cluster.states("data")], [false, ["a: active", "b: replica"]]);
+});
+
+test("a reboot switches a volume once it is protected, or after five minutes", async () => {
+  for (const isArmed of [true, false]) {
+    const cluster = new RebootCluster();
+    unarmedCluster({}, cluster);
+    await cluster.request({ nodeRefs: ["a"] });
+    await cluster.tick(1_000);
+    assert.match(cluster.steps().join(), /volume data is not protected yet/);
+    if (isArmed) arm(cluster);
+    else cluster.settle(300_000);
+    await cluster.tick(1_000);
+    assert.equal(nodeOfTask(cluster), "b");
+  }
 });
