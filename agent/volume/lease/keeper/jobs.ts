@@ -54,7 +54,12 @@ export function shortLeaseHandler(deps: ShortJobDeps): Required<JobHandler> {
       };
       try {
         const lease = { id, volumes: leasedVolumesIn(job, work.value), maxLossMs: work.value.maxLossMs };
-        return await standby.grant(lease, report, signal);
+        // The leader replaces a failed lease at once, which would not help with a full disk.
+        const retryIf = (error: unknown): boolean => !isSwarmError(error, "FailedPrecondition");
+        const onRetry = (error: unknown): void => progress({ error: errorText(error) });
+        return await retry({ clock, signal, delay: RETRY_MS, retryIf, onRetry }, () =>
+          standby.grant(lease, report, signal),
+        );
       } finally {
         // The lease outlives a daemon that stops.
         if (!isSwarmError(parent.reason, "Unavailable")) standby.release(id);
