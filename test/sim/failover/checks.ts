@@ -17,8 +17,8 @@ interface Failover {
   readonly epochs: ReadonlyMap<string, number>;
   readonly maxLossMs: number;
   isPromoted?: true;
-  /** Of the volume that was promoted first. */
-  snapshotMs?: number;
+  /** The volume that was promoted first. Its activation may be interrupted, and start again from a later snapshot. */
+  first?: { readonly name: string; readonly snapshotMs: number };
 }
 
 export class FailoverChecks {
@@ -95,7 +95,8 @@ export class FailoverChecks {
     if (this.#failover?.epochs.get(name) !== epoch) return;
     const { fromId, maxLossMs, to } = this.#failover;
     const snapshotMs = to.snapshotTimes.get(name) ?? 0;
-    if ((this.#failover.snapshotMs ??= snapshotMs) !== snapshotMs && maxLossMs < Infinity)
+    if ((this.#failover.first?.name ?? name) === name) this.#failover.first = { name, snapshotMs };
+    if (this.#failover.first?.snapshotMs !== snapshotMs && maxLossMs < Infinity)
       this.#deps.fail(`volume ${name} is promoted from another point in time than the rest of its group`);
     const lostMs = Math.round((this.#wroteMs.get(fromId) ?? 0) - snapshotMs);
     this.#failover.isPromoted = true;
