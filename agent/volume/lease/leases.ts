@@ -21,6 +21,8 @@ import { type LeasesOptions, cgroupOf, leasePaths } from "./paths.ts";
 import type { LeaseService } from "./service.ts";
 
 const POLL_MS = 100;
+/** How long a standby that shuts down stays for its homes to disarm. They would freeze if it took the quorum along. */
+const RELEASE_MS = 3_000;
 const ADDRESSES_MAX = 1_024;
 
 export class VolumeLeases {
@@ -119,6 +121,7 @@ export class VolumeLeases {
     const stoppedMs = bootTimeMs();
     for (const holder of this.#holders) holder.flush(stoppedMs);
     await this.#inTime(async (soon) => {
+      if (this.#service?.isGranting === true) await this.#options.clock.sleep(RELEASE_MS, soon);
       while (this.#holders.some((holder) => holder.mayLose(stoppedMs))) await this.#options.clock.sleep(POLL_MS, soon);
     });
   }

@@ -77,6 +77,10 @@ export class LeaseService {
     };
   }
 
+  get isGranting(): boolean {
+    return this.#book.standbys.size > 0;
+  }
+
   /** Leaves the short leases to the keeper. */
   async stop(): Promise<void> {
     this.#book.isStopped = true;
