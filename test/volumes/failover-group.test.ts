@@ -13,7 +13,7 @@ const lab = await openTestLab({ name: "group", managers: 3, workers: 0 });
 const VOLUMES = ["data", "uploads", "wal"];
 /** Each start leaves the earlier rows in "before". The log gets every row before the data does. */
 const WRITER =
-  "for v in wal data; do touch /$v/rows; mv /$v/rows /$v/before; done; while echo >> /wal/rows; do echo >> /data/rows; sleep 0.02; done";
+  "for v in wal data; do touch /$$v/rows; mv /$$v/rows /$$v/before; done; while echo >> /wal/rows; do echo >> /data/rows; sleep 0.02; done";
 const service = (script: string, volumes: readonly string[], replicas: number) => ({
   image: "tsswarm/demo:1",
   command: ["sh", "-c", script],
