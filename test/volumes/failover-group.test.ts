@@ -42,6 +42,8 @@ test("the group has one standby, which takes over all of it after a power cut", 
   assert.match(await lab.run("why", "shop_web"), /is protected.* group shop_data, shop_uploads, shop_wal/);
 
   const cutMs = performance.now();
+  // The host of a lab node keeps answering unless it is cut off.
+  await lab.cut(home, "both");
   await lab.powerOff(home);
   const [db, ...web] = await lab.until((view) => {
     const nodeId = view.node(standby)?.id;
