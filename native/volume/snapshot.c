@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <unistd.h>
 
 #include "../common/util.h"
 #include "fill.h"
@@ -37,6 +38,11 @@ static int reject_nested(int live, struct error *err) {
     return search.key.nr_items > 0 ? error_make(err, ENOTEMPTY, "the subvolume contains others") : 0;
 }
 
+/* The flush of BTRFS_IOC_SYNC, like that of a snapshot, can skip a file while another write to it is under way. */
+static int flush(int live, struct error *err) {
+    return syncfs(live) < 0 ? error_make(err, errno, "writing to disk") : 0;
+}
+
 static int take(int live, const char *path, struct error *err) {
     cleanup_close int dir = open_directory(AT_FDCWD, path, err);
     struct btrfs_ioctl_vol_args_v2 request = {.fd = live, .flags = BTRFS_SUBVOL_RDONLY, .name = SUBVOLUME};
@@ -64,15 +70,22 @@ static int check(int live, const char *path, struct error *err) {
     /* A busy volume has had a commit since, which saves it the flush. */
     if (subvolume < 0 || inspect(subvolume, &snapshot, err) < 0 || compare(live, &snapshot, err) < 0)
         return -1;
-    return ioctl(live, BTRFS_IOC_SYNC) < 0 ? error_make(err, errno, "writing to disk") : compare(live, &snapshot, err);
+    return flush(live, err) < 0 ? -1 : compare(live, &snapshot, err);
+}
+
+static int run_step(char **step, struct error *err) {
+    cleanup_close int live = open_subvolume(step[1], err);
+    if (live < 0)
+        return -1;
+    if (strcmp(step[0], "flush") == 0)
+        return flush(live, err);
+    return (strcmp(step[0], "take") == 0 ? take : check)(live, step[2], err);
 }
 
 int snapshot_steps(char **args, struct error *err) {
-    for (; args[0] != NULL && args[1] != NULL && args[2] != NULL; args += 3) {
-        cleanup_close int live = open_subvolume(args[1], err);
-        if (live < 0 || (strcmp(args[0], "take") == 0 ? take : check)(live, args[2], err) < 0)
+    for (; args[0] != NULL && args[1] != NULL && args[2] != NULL; args += 3)
+        if (run_step(args, err) < 0)
             return -1;
-    }
     return 0;
 }
 

@@ -7,6 +7,7 @@
 /*
  * snapshots [STEP LIVE DIR]...: runs the steps in order, until one fails. LIVE and DIR are directories whose subvolume
  * is called "data".
+ *   flush  Ensures that the next snapshot has every write that has completed so far. It ignores DIR.
  *   take   Creates DIR's as a snapshot of LIVE's. Fails with ENOTEMPTY if that contains other subvolumes.
  *   check  Fails with ESTALE unless DIR's is a snapshot of LIVE's with every write that has completed so far.
  */

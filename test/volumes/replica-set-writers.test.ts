@@ -9,6 +9,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { defaultVolumePath } from "../../native/binaries.ts";
 import { openCgroups } from "../../native/index.ts";
 import { defined } from "../../proto/base/assert.ts";
+import { errorText } from "../../proto/base/errors.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { NEVER, exec, openEngine } from "../container/support/engine.ts";
 import { makeTestBed } from "../container/support/tiny-root.ts";
@@ -101,12 +102,15 @@ test("a writer that cannot be paused fails the round instead of splitting the se
   try {
     await delay(200);
     // A round succeeds if the writer happens to get no CPU meanwhile.
-    await assert.rejects(async () => {
-      for (;;) {
-        await round();
-        assert.ok([0, 1].includes((await lines("one")) - (await lines("two"))));
-      }
-    }, /volumes one, two at the same time/);
+    let failures = 0;
+    for (let count = 0; count < 12; count++) {
+      const outcome = await round().catch(errorText);
+      if (typeof outcome === "string") {
+        assert.match(outcome, /volumes one, two at the same time/);
+        failures += 1;
+      } else assert.ok([0, 1].includes((await lines("one")) - (await lines("two"))));
+    }
+    assert.ok(failures > 0);
   } finally {
     await new Promise((exited) => writer.once("exit", exited).kill("SIGKILL"));
   }

@@ -38,7 +38,8 @@ export async function takePaused(deps: PauseDeps, { changed, set }: Taking, pare
   const take = async (targets: readonly Target[], signal: AbortSignal): Promise<void> => {
     const earlier = [...[...set].map(([{ pool }, { dir }]) => ({ pool, dir })), ...targets.slice(0, -1)];
     const steps = [
-      ...targets.flatMap(({ dir, pool }) => ["take", pool.live, dir]),
+      ...targets.slice(0, -1).flatMap(({ dir, pool }) => ["take", pool.live, dir]),
+      ...targets.slice(-1).flatMap(({ dir, pool }) => ["flush", pool.live, "", "take", pool.live, dir]),
       ...earlier.flatMap(({ dir, pool }) => ["check", pool.live, dir]),
     ];
     // Flushing first keeps the pause short.

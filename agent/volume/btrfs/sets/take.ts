@@ -1,10 +1,11 @@
 // Takes a set: one snapshot of each volume of a group, such that a set with some write also has every write, on any of the
 // volumes, that was complete before that one began. Each volume is a file system of its own, so no single step does that.
-// Invariant: every volume but the last is unchanged from before the last one's snapshot until after it. This is checked
-// afterwards, so pausing writers only makes it likely, and nothing depends on knowing them all.
+// Invariant: every volume but the last is unchanged from before the last one's flush until after its snapshot. This is
+// checked afterwards, so pausing writers only makes it likely, and nothing depends on knowing them all.
 
 import { isDiskFull } from "../../../../proto/base/disk-full.ts";
 import { unavailable } from "../../../../proto/base/errors.ts";
+import { runTool } from "../commands.ts";
 import { areUnchanged } from "../live.ts";
 import type { Pool } from "../pool.ts";
 import type { SnapshotSource } from "../sender.ts";
@@ -42,7 +43,10 @@ export async function takeSet(
     } else if (await takeInTurn({ set, changed }, signal)) return set;
     else expectPause(PAUSED_ROUNDS);
   }
-  const names = sources.map(({ name }) => name).join(", ");
+  const names = sources
+    .map(({ name }) => name)
+    .sort()
+    .join(", ");
   throw unavailable(
     `cannot take snapshots of volumes ${names} at the same time: they change while their containers are paused; stop other processes that write to them`,
   );
@@ -66,8 +70,11 @@ async function takeInTurn(
   { changed, set }: { readonly set: Map<SnapshotSource, Snapshot>; readonly changed: readonly SnapshotSource[] },
   signal: AbortSignal,
 ): Promise<boolean> {
-  if (changed.length === 0) return true;
-  for (const source of changed) set.set(source, await source.take(signal));
-  const earlier = [...set].slice(0, -1).map(([{ pool }, { dir }]) => [pool, dir] as const);
+  const last = changed.at(-1);
+  if (last === undefined) return true;
+  for (const source of changed.slice(0, -1)) set.set(source, await source.take(signal));
+  const earlier = [...set].map(([{ pool }, { dir }]) => [pool, dir] as const);
+  await runTool(["snapshots", "flush", last.pool.live, ""], signal);
+  set.set(last, await last.take(signal));
   return areUnchanged(earlier, signal);
 }
