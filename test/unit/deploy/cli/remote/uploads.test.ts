@@ -24,7 +24,10 @@ async function managers(t: TestContext, faults: readonly (Error | "dies" | "none
           let bytes = 0;
           for await (const { part } of parts) {
             if (part?.$case !== "chunk") continue;
-            if (fault === "dies") return server.stop();
+            if (fault === "dies") {
+              server.stop();
+              return;
+            }
             if (fault !== "none") throw fault;
             bytes += part.value.length;
           }
