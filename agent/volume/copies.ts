@@ -57,6 +57,7 @@ export class LocalCopies implements VolumeCopies {
         volume: catalog.get(name),
         running: this.#users.running(name),
         save: (record) => catalog.save(record),
+        removeSuperseded: () => catalog.remove(catalog.find(name), { hasSuccessor: true }, signal),
         create: ({ labels, options }, copy) => catalog.create({ name, labels, options, containerId: "", copy }, signal),
       });
     return catalog.withLock(name, run, signal);

@@ -115,6 +115,8 @@ export interface LockedVolume {
   readonly running: readonly string[];
   /** Replaces the record durably, and reports it. */
   readonly save: (record: VolumeRecord) => Promise<StoredVolume>;
+  /** Removes the volume, whose data a current copy on another node is known to have. */
+  readonly removeSuperseded: () => Promise<unknown>;
   /** Creates the volume, which must not exist, in the given state. */
   readonly create: (template: VolumeTemplate, copy: CopyState) => Promise<StoredVolume>;
 }

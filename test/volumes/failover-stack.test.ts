@@ -24,24 +24,33 @@ const DB_FILES = "/data/rows /state.json /var/lib/db/index";
 
 test("the second up moves, converts and protects all its data, which survives the loss of its node", async () => {
   const project = new Project(lab, "shop", {
-    "compose.yml": file(["node.hostname==m2", "node.hostname!=m2"]),
+    "compose.yml": file(["node.hostname==m2", "node.hostname==m3"]),
     "db/Dockerfile": "FROM tsswarm/demo:1\nVOLUME /var/lib/db\n",
     "data/rows": "",
     "state.json": "",
   });
-  assert.match(await project.run("up"), /the tasks of shop_web \(2 replicas\) share one node/);
+  await project.run("up");
   await project.exec("db", `for file in ${DB_FILES}; do echo $file > $file; done`);
   await project.exec("web", "echo picture > /uploads/1");
   project.write({ "compose.yml": file([]) });
-  await project.run("up");
+  assert.match(await project.run("up"), /the tasks of shop_web \(2 replicas\) share one node/);
 
-  project.write({ "compose.yml": file([], { "x-tsswarm": { failover: { "max-loss": "30s" } } }) });
+  // The standby can only be the node that a volume leaves, which still has its plain copy.
+  project.write({ "compose.yml": file(["node.hostname!=m1"], { "x-tsswarm": { failover: { "max-loss": "30s" } } }) });
   const output = await project.run("up");
   assert.match(output, /shop_db, shop_web \(2 replicas\) share one node, and fail over together/);
   assert.match(output, /will move from m\d to m\d/);
   assert.match(output, /volume shop_dir.data takes about .* on each of 2 nodes/);
   assert.equal(output.match(/^Volume \S+ is protected by m\d$/gm)?.length, 4, output);
   assert.match(await project.run("up"), /is up to date/);
+
+  // A new image's files reach the converted VOLUME.
+  project.write({
+    "db/Dockerfile":
+      "FROM tsswarm/demo:1\nRUN mkdir -p /var/lib/db && echo 2 > /var/lib/db/version\nVOLUME /var/lib/db\n",
+  });
+  await project.run("up");
+  assert.equal(await project.exec("db", "cat /var/lib/db/version"), "2\n");
 
   const { home, standby } = await untilProtected(lab, "shop_uploads");
   await lab.cut(home, "both");

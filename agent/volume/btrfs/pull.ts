@@ -7,7 +7,7 @@ import type { CopyWork, ReplicateWork } from "../../../proto/gen/volume-jobs.ts"
 import { takesSnapshots } from "../../../proto/model/volume/sized.ts";
 import { kindOf } from "../backends.ts";
 import { dropOutdatedList, lacksList, unpackList } from "../carried-list.ts";
-import { isSpare, unrelatedText, whyNotReceivable } from "../copy-rules.ts";
+import { isSpare, isSupersededIn, unrelatedText, whyNotReceivable } from "../copy-rules.ts";
 import { type VolumeRecord, copyOf } from "../record.ts";
 import type { JobRun, LockedVolume, StoredVolume } from "../types.ts";
 import { imageBytes } from "./image.ts";
@@ -108,8 +108,10 @@ async function intoReplica(transfer: Transfer, purpose: Purpose): Promise<number
   const { labels, lineage, options } = hello;
   const name = run.job.volume;
   const begin = async (locked: LockedVolume): Promise<{ readonly done: Promise<number> }> => {
+    const isReplaced = isPlainLeftover(transfer, locked);
+    if (isReplaced) await locked.removeSuperseded();
     const volume =
-      locked.volume === undefined
+      locked.volume === undefined || isReplaced
         ? await locked.create({ name, labels, options }, { state: "replica", lineage, epoch: 0 })
         : checkTarget(transfer, locked);
     if (copyOf(volume.record).state === "retired") await sized.retire(volume, run.signal);
@@ -180,6 +182,12 @@ async function receiveInto(
   const needsList = await lacksList({ ...volume, record: { ...volume.record, labels: hello.labels } });
   const storeList = needsList ? (packed: string) => unpackList(packed, volume) : undefined;
   return { ...(await receive(pool, wire, { ...request, kind, set, storeList }, signal)), requestedAtMs };
+}
+
+/** Whether it is the directory that a move left here before the volume was converted. It cannot take snapshots. */
+function isPlainLeftover({ epoch, hello: { lineage } }: Transfer, { running, volume }: LockedVolume): boolean {
+  if (volume === undefined || running.length > 0 || kindOf(volume.record) !== "directory") return false;
+  return isSupersededIn(volume.record, lineage) && whyNotReceivable(volume.record, { epoch, lineage }) === undefined;
 }
 
 function isSpareOf(record: VolumeRecord, lineage: string): boolean {

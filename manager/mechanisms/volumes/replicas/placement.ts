@@ -22,6 +22,8 @@ import { awaitedReports } from "../epochs/conflicts.ts";
 import { epochJobsOf } from "../epochs/jobs.ts";
 import { linkedHomes } from "../links/homes.ts";
 import { type DataRule, lastingNeeds, ruleOf, unmetNeed, whyCannotTakeOver, whyExcluded } from "../placement/rule.ts";
+import { VOLUME_CONVERSION } from "../../../../proto/model/features.ts";
+import { isMigrated } from "../../../../proto/model/migrated.ts";
 
 /** How long a replica's node may be down, or its transfers fail, before another node gets a replica. */
 export const REPLACE_AFTER_MS = 600_000;
@@ -233,7 +235,12 @@ function mayStartOn(tx: ReadTx, { home, jobs, moveTargetId }: Ruled, nodeId: str
 function costOn(tx: ReadTx, home: NormalizedVolumeCopy, nodeId: string): number {
   const copy = tx.volumes.get(copyId({ name: home.name, nodeId }));
   if (copy === undefined) return NEW_COPY_COST;
-  if (lineageOf(copy) !== lineageOf(home) || (copy.disk?.capacityBytes ?? 0) === 0) return Infinity;
+  if (lineageOf(copy) !== lineageOf(home)) return Infinity;
+  // A node replaces the plain copy that a move left before the volume was converted, unless it has changes of its own.
+  if ((copy.disk?.capacityBytes ?? 0) === 0) {
+    const isLeftover = diskStateOf(copy) === VolumeDisk_State.RETIRED && copy.disk?.diverged !== true;
+    return isLeftover && isMigrated(tx, VOLUME_CONVERSION.level) ? NEW_COPY_COST : Infinity;
+  }
   if (isVolumeReplica(copy)) return isComplete(tx, home, nodeId) ? 0 : 1;
   return diskStateOf(copy) === VolumeDisk_State.RETIRED || isBeingRetired(tx, home, nodeId) ? 2 : Infinity;
 }

@@ -224,6 +224,8 @@ test("anonymous volumes that the leader names are protected, whether they appear
       cluster.homes.map(({ protection }) => protection?.maxLossMs),
       [30_000],
     );
+    const renewed = { ...file(ON), services: file(ON).services.map((each) => ({ ...each, renewsVolumes: true })) };
+    await assert.rejects(cluster.send(renewed), /cannot be renewed with a size/);
     const [source] = cluster.mounts.map((mount) => mount.source);
     await cluster.deploy(file({}));
     assert.deepEqual(
@@ -336,4 +338,17 @@ test("--data-from puts the copies for a stack with the setting on one node", asy
   const { fill } = await collectPages(cluster.control.deployStack(stackMessages(spec, options), LOCAL));
   const [first, second] = fill?.volumes ?? [];
   assert.deepEqual([second?.nodeId, first?.mount?.volumeOptions["size"]], [first?.nodeId, "auto"]);
+});
+
+test("the node that a volume has just left can be the standby", async () => {
+  const cluster = await apart();
+  const placement = { constraints: ["node.id!=a"] };
+  await cluster.deploy(
+    fileOf({ db: { ...DB, deploy: { placement } }, web: { ...WEB, deploy: { replicas: 2, placement } } }),
+  );
+  assert.deepEqual(cluster.states("shop_uploads"), ["b: active", "c: replica"]);
+  assert.deepEqual(
+    cluster.homes.map(({ protection }) => protection?.standbyNodeId),
+    ["c", "c"],
+  );
 });
