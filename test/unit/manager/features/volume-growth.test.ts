@@ -51,7 +51,7 @@ test("a deployer's volumes never get more than the quota together, and one can u
   const diskOf = (name: string) => cluster.disks.get(`${nodeId}.${name}`);
   for (let step = 0; step < 8; step++) {
     cluster.settle(1_000);
-    const [data, logs] = names.map((name) => diskOf(name).growthLimitBytes ?? Infinity);
+    const [data = Infinity, logs = Infinity] = names.map((name) => diskOf(name).growthLimitBytes);
     assert.ok(2 * (data + logs) <= 8 * GIB, `step ${step}: ${data} and ${logs}`);
     cluster.setDisk(`${nodeId}.shop_data`, { ...diskOf("shop_data"), capacityBytes: data });
   }
