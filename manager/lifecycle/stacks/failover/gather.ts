@@ -14,6 +14,8 @@ import { failMove, isReversible } from "../../../mechanisms/volumes/moves/outcom
 import { newMove } from "../../../mechanisms/volumes/moves/start.ts";
 import { failedDeployment, withDeploymentState } from "../deployments.ts";
 import { type Turn, attempt, updateDeployment, write } from "../rollout/turn.ts";
+import { workingSpecOf } from "../../../../proto/model/service/working-spec.ts";
+import { sameButPlacement } from "../../../../proto/model/task/version.ts";
 
 /** Whether the rest of the deployment must wait. Call it in every state, because it also cancels a move. */
 export function awaitsGathering(turn: Turn): boolean {
@@ -56,6 +58,13 @@ function begin({ deployment, newId, now, tx }: Turn, next: GatheringMove, later:
   checkMove(tx, { group, name: next.volume, target });
   const move = { ...newMove(group, { id: newId(), now, target }), author: deployment.author };
   tx.volumeMoves.create(move);
+  // A change of placement alone replaces no task, so it never counts as having run. A rollback to the placement before it
+  // could exclude the volume's new node.
+  for (const service of new Set(group.members.map((member) => member.service))) {
+    const working = workingSpecOf(service);
+    if (working !== undefined && sameButPlacement(working.task, service.spec.task))
+      tx.services.update({ ...service, workingSpec: service.spec });
+  }
   tx.deployments.update({ ...deployment, gathering: [{ ...next, moveId: move.id }, ...later] });
 }
 

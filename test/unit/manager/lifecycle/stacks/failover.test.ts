@@ -352,3 +352,12 @@ test("the node that a volume has just left can be the standby", async () => {
     ["c", "c"],
   );
 });
+
+test("a conversion that fails after the move leaves the services running on the new node", async () => {
+  const cluster = await apart();
+  await cluster.send(fileOf({ db: DB, web: WEB }));
+  cluster.until(() => cluster.view.volumeJobs.all().some(({ work }) => work?.$case === "convert"));
+  cluster.broken.set("b", "no space left");
+  assert.match(cluster.finish(DeploymentState.ROLLED_BACK), /could not be converted/);
+  assert.deepEqual([cluster.live.length, cluster.nodes, cluster.mounts.some(failsOver)], [3, ["b"], false]);
+});
