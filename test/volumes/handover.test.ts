@@ -25,6 +25,12 @@ async function startProtected(name: string, stopSeconds: number, ...flags: strin
   return { old: await running(lab, name), ...(await untilProtected(lab, name)) };
 }
 
+/** A lab's host still responds after its processes were killed. */
+async function powerOff(node: string): Promise<void> {
+  await lab.cut(node, "both");
+  await lab.powerOff(node);
+}
+
 async function assertTakesOver(name: string, old: NormalizedTask, rows: string): Promise<void> {
   const task = await running(lab, name, old);
   assert.notEqual(task.nodeId, old.nodeId);
@@ -35,6 +41,7 @@ async function assertTakesOver(name: string, old: NormalizedTask, rows: string):
 async function reset(name: string, home: string): Promise<void> {
   process.kill((await running(lab, name)).status.container?.pid ?? assert.fail(), "SIGKILL");
   await lab.run("service", "rm", name);
+  await lab.heal(home);
   await lab.start(home);
 }
 
@@ -43,7 +50,7 @@ test("a home that loses power during a move fails over", async () => {
   await lab.run("volume", "move", "--detach", "moved", standby);
   await eventually(() => existsSync(inside(old, "/stopping")) || undefined);
   assert.match(await lab.run("volume", "ls", "--cluster"), /^.*moved.* protected/m);
-  await lab.powerOff(home);
+  await powerOff(home);
   await assertTakesOver("moved", old, "started\nstarted\n");
   await reset("moved", home);
 });
@@ -51,7 +58,7 @@ test("a home that loses power during a move fails over", async () => {
 test("a home that shuts down and cannot move its volume leaves the last writes to its standby", async () => {
   const { home, old } = await startProtected("left", 1, "--min-available", "1");
   assert.equal((await lab.tsswarm(home, ["system", "shutdown"])).code, 0);
-  await lab.powerOff(home);
+  await powerOff(home);
   await assertTakesOver("left", old, "started\nstopped\nstarted\n");
   await reset("left", home);
 });
@@ -59,7 +66,7 @@ test("a home that shuts down and cannot move its volume leaves the last writes t
 test("a shutdown waits for the move of a volume whose task takes over 90 seconds to stop", async () => {
   const { home, old } = await startProtected("slow", 93);
   assert.equal((await lab.tsswarm(home, ["system", "shutdown"])).code, 0);
-  await lab.powerOff(home);
+  await powerOff(home);
   await assertTakesOver("slow", old, "started\nstopped\nstarted\n");
   assert.ok(await lab.until((view) => view.volumes("slow").every(({ lostWrites }) => lostWrites === undefined)));
   process.kill((await running(lab, "slow")).status.container?.pid ?? assert.fail(), "SIGKILL");
