@@ -38,7 +38,7 @@ function anyStep(model: LeaseModel, random: Random, drift: number): unknown {
     () => model.crashStandby({ isBoot: random.int(0, 2) === 0, isWritten: random.int(0, 2) === 0 }),
     () => model.pass(Math.max(0, model.waitMs) / rates.standby + 0.01, rates),
   ];
-  return pick(random, random.int(0, 8) === 0 ? seldom : often)();
+  return pick<() => unknown>(random, random.int(0, 8) === 0 ? seldom : often)();
 }
 
 /** Counts how the runs ended. */
