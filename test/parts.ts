@@ -110,7 +110,7 @@ export const PARTS: readonly Part[] = [
   simulation("sim-upgrades", "--upgrades --seeds 13"),
   { ...simulation("sim-managers", "--managers --seeds 54 --from 9"), coreFlags: ["--seeds=9"] },
   { ...simulation("sim-whatif", "--whatif --seeds 200"), coreFlags: ["--seeds=6"] },
-  { ...simulation("sim-failover", "--failover --seeds 100 --twice 25"), coreFlags: ["--seeds=23"] },
+  { ...simulation("sim-failover", "--failover --seeds 121 --twice 25"), coreFlags: ["--seeds=36"] },
   { ...simulation("sim-mixed-new", `--mixed --seeds ${NEW_SEEDS} --from ${NEW_SEEDS * SEED}`), scope: "full" },
   {
     name: "week",
@@ -145,6 +145,7 @@ export const PARTS: readonly Part[] = [
       "volumes/history.test.ts": "snapshots are taken, expire and give way to a writer",
       "volumes/failover.test.ts": "a failover to a replica, and the old node's return",
       "volumes/automatic-failover.test.ts": "a home that is cut off freezes, and its standby takes over",
+      "volumes/failover-stack.test.ts": "one setting converts a stack's volumes, which then fail over as a group",
     },
   }),
   suite("maintenance", {
