@@ -6,7 +6,7 @@ import type { Mount } from "../../../proto/gen/specs.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
-import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
+import { failsOver, sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
 import { hasBtrfs } from "../../mechanisms/placement/filters.ts";
 import { storedHomeOf } from "../../mechanisms/volumes/requirements.ts";
 import { homedMounts } from "../../mechanisms/volumes/uses.ts";
@@ -26,6 +26,9 @@ export function checkVolumeReplicas({ after, before, isComplete }: ServiceStates
   const homed = homedMounts(service);
   for (const mount of service.spec.task.container.mounts)
     if (homed.includes(mount)) {
+      // Such a volume does not seem protected: it is listed as unprotected and raises an alert. A stack with failover
+      // waits until it is protected, which could not succeed.
+      if (before.service === undefined && failsOver(mount) && service.spec.failover === undefined) continue;
       const now = supplyOf(after, mount);
       if (now !== undefined && now.nodes < now.requested) checkNoWorse(mount, now, supplyOf(before, mount));
     } else if (replicasIn(mount) > 1 && !mount.readOnly && !isKnown(before, mount)) {

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { storeReports } from "../../../../../manager/mechanisms/volumes/reports.ts";
 import { VolumeSupport } from "../../../../../proto/gen/objects.ts";
+import { NodeRole } from "../../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../../proto/gen/stacks.ts";
 import type { NormalizedServiceSpec } from "../../../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
@@ -98,4 +99,15 @@ test("a service that already lacks its replicas can be updated", async () => {
     await cluster.update(specOf("db", [DATA], { ...options, labels: { new: "" } }));
     assert.deepEqual(cluster.service("db").spec.labels, { new: "" });
   }
+});
+
+test("a new service with automatic failover is accepted without a node for its standby, but cannot lose one", async () => {
+  const cluster = new RequestCluster();
+  for (const id of ["n1", "n2", "n3"])
+    cluster.fake.changeNode(id, (node) => ({ ...node, spec: { ...node.spec, role: NodeRole.MANAGER } }));
+  const guarded = (name: string, constraints: readonly string[]) =>
+    specOf(name, [replicated(name, { "failover-max-loss": "1m" })], { constraints: [...constraints] });
+  await cluster.create(guarded("pinned", ["node.id==n1"]));
+  await cluster.create(guarded("data", []));
+  await assert.rejects(cluster.update(guarded("data", ["node.id==n1"])), TOO_FEW);
 });
