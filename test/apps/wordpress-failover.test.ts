@@ -65,6 +65,16 @@ async function posts(): Promise<ReadonlyMap<string, string>> {
   }
 }
 
+async function untilListed(): ReturnType<typeof posts> {
+  let error: unknown;
+  const attempt = () => posts().catch((cause: unknown) => void (error = cause));
+  return eventually(attempt, undefined, { stepMs: 500 }).catch(async () => {
+    const commands = ["stack ps --no-trunc blog", "why blog_db", "service logs --tail 20 blog_db"];
+    const shown = await Promise.all(commands.map((line) => blog.run(...line.split(" "))));
+    throw new Error(`the site is down:\n${shown.join("\n")}`, { cause: error });
+  });
+}
+
 test("up protects the database and the uploads on one node", async () => {
   assert.match(await blog.run("up"), /blog_db, blog_web .* share one node/);
   await install();
@@ -93,7 +103,7 @@ test("each node is lost in turn, and every post that survives has its image", as
     await publishing;
     assert.ok(published.size > before + 5, "hardly any post was published");
 
-    const survivors = await eventually(() => posts().catch(() => undefined));
+    const survivors = await untilListed();
     const downMs = performance.now() - offMs;
     await lab.untilRunning("blog_web", 2);
     for (const [title, image] of survivors) assert.equal(await request(image), title);

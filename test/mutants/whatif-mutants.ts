@@ -5,7 +5,7 @@ import type { Edit, Mutant } from "./mutants.ts";
 const EDITS: Readonly<Record<string, Edit>> = {
   "takes half of the managers for a quorum": {
     file: "lifecycle/nodes/quorum.ts",
-    find: "left > voters.length / 2",
+    find: "spareVotes(after) >= 0",
     replace: "left >= voters.length / 2",
   },
   "does not wait for delayed replacements": {
