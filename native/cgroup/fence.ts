@@ -2,7 +2,7 @@
 // own cgroup does not undo that, and a container that is created meanwhile starts frozen. It uses the v2 freezer, also on
 // hybrid hosts, because SIGKILL then works without a thaw.
 
-import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { lstatSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Clock } from "../../proto/base/clock.ts";
 import { preconditionError } from "../../proto/base/errors.ts";
@@ -49,8 +49,9 @@ export class Fence {
     return !(bootTimeMs() < Number(readControl(this.#options.dir, DEADLINE)?.split("\n")[0]));
   }
 
-  get hasDeadline(): boolean {
-    return existsSync(this.#file);
+  /** Whether the deadline is from `setDeadline`. */
+  get isFixed(): boolean {
+    return lstatSync(this.#file, { throwIfNoEntry: false })?.isFile() === true;
   }
 
   /** The containers inside it, with one process of each that has any. */

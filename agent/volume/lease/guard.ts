@@ -42,8 +42,8 @@ export class FenceGuard implements Guard {
     this.#deps.fence.follow(this.#deps.termPath(leaseId));
   }
 
-  get hasDeadline(): boolean {
-    return this.#deps.fence.hasDeadline;
+  get isFixed(): boolean {
+    return this.#deps.fence.isFixed;
   }
 
   async start(): Promise<void> {
@@ -101,8 +101,8 @@ export function groupGuard(guards: readonly Guard[]): Guard {
   return {
     setDeadline: (bootMs) => guards.forEach((guard) => guard.setDeadline(bootMs)),
     follow: (leaseId) => guards.forEach((guard) => guard.follow(leaseId)),
-    get hasDeadline() {
-      return guards.every((guard) => guard.hasDeadline);
+    get isFixed() {
+      return guards.some((guard) => guard.isFixed);
     },
     start: () => all((guard) => guard.start()),
     kill: () => guards.forEach((guard) => guard.kill()),

@@ -28,6 +28,7 @@ const ARM_RETRY_MS = 1_000;
 const CONFIRM_MS = 10_000;
 
 export const REPLACED: LeaseEnd = { reason: "the leader has replaced the lease", planned: true };
+const RESTARTED: LeaseEnd = { reason: "the home's daemon has restarted", planned: false };
 
 export interface HolderDeps {
   readonly guardOf: (lease: Lease) => Guard;
@@ -79,9 +80,9 @@ export class LeaseHolder {
   /** `found` is the lease that an earlier daemon left on disk. */
   constructor(deps: HolderDeps, found?: Lease) {
     this.#deps = deps;
-    const end = { reason: "the home's daemon has restarted", planned: false };
     if (found === undefined) return;
-    this.#hold({ lease: found, isFound: true, deadlineMs: undefined, limit: "", ...(!found.isShort && { end }) });
+    const end = found.isShort ? {} : { end: RESTARTED };
+    this.#hold({ lease: found, isFound: true, deadlineMs: undefined, limit: "", ...end });
   }
 
   /** The lease that the leader may have as armed. */
@@ -231,7 +232,9 @@ export class LeaseHolder {
   async #armShort(held: Held): Promise<string> {
     const { bootMs, clock, hasWriters, record, signal, termOf } = this.#deps;
     const { guard, isFound, lease } = held;
-    if (!isFound || !guard.hasDeadline) guard.follow(lease.id);
+    // The earlier daemon was disarming it, and may have unfenced the writers, so it must not be armed again.
+    if (isFound && guard.isFixed) held.end ??= RESTARTED;
+    else guard.follow(lease.id);
     if (!isFound) {
       this.#armedMs = bootMs();
       await record.save(lease);

@@ -39,8 +39,8 @@ export interface Guard {
   setDeadline(bootMs: number): void;
   /** Takes the deadline from the keeper until the next `setDeadline`. */
   follow(leaseId: string): void;
-  /** Whether a guard of an earlier daemon has one. */
-  readonly hasDeadline: boolean;
+  /** Whether the deadline is from `setDeadline`, also that of an earlier daemon. */
+  readonly isFixed: boolean;
   /** Until a deadline is set, an earlier daemon's applies. After a reboot, that one has passed. */
   start(): Promise<void>;
   /** Kills the writers without thawing them. */

@@ -113,7 +113,7 @@ export class Host {
       guardOf: () => ({
         setDeadline: (ms) => void (this.#deadline = ms),
         follow: (leaseId) => void (this.#deadline = leaseId),
-        hasDeadline: this.#isGuarded,
+        isFixed: this.#isGuarded && typeof this.#deadline === "number",
         start: () => setGuarded(true),
         lift: () => setGuarded(false),
         kill: () => this.#world.hosts.powerOff(this.id),
