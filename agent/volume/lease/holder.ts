@@ -41,6 +41,8 @@ export interface HolderDeps {
   readonly hasWriters: (volume: string) => boolean;
   /** What the keeper has been granted for a short lease. */
   readonly termOf: (leaseId: string) => Term | undefined;
+  /** Passes `orders` to the keeper at once. */
+  readonly publish: () => void;
   /** The guard's clock, and an ID that is new in each run of the daemon. */
   readonly bootMs: () => number;
   readonly clockId: string;
@@ -230,13 +232,15 @@ export class LeaseHolder {
 
   /** As `#arm`. An earlier daemon's lease may or may not be armed, so it is armed again, whenever a leader responds. */
   async #armShort(held: Held): Promise<string> {
-    const { bootMs, clock, hasWriters, record, signal, termOf } = this.#deps;
+    const { bootMs, clock, hasWriters, publish, record, signal, termOf } = this.#deps;
     const { guard, isFound, lease } = held;
     // The earlier daemon was disarming it, and may have unfenced the writers, so it must not be armed again.
     if (isFound && guard.isFixed) held.end ??= RESTARTED;
     else guard.follow(lease.id);
     if (!isFound) {
       this.#armedMs = bootMs();
+      // The daemon may stall at any time, and the keeper requests a waiver only if it knows of the writers.
+      publish();
       await record.save(lease);
     }
     await guard.start();

@@ -10,19 +10,21 @@ import { newId } from "../../../proto/model/ids.ts";
 import { REARM_MS } from "../../../proto/model/volume/lease.ts";
 import { copyOf } from "../record.ts";
 import { FenceGuard, groupGuard } from "./guard.ts";
-import { LeaseHolder, REPLACED } from "./holder.ts";
+import { type HolderDeps, LeaseHolder, REPLACED } from "./holder.ts";
 import { fileBoard, termPath } from "./keeper/files.ts";
 import { type LeasePaths, type LeasesOptions, cgroupOf, keyOf } from "./paths.ts";
 import { leaseRecord } from "./records.ts";
-import { type Guard, type Lease, type LeaseLeader, volumesOf } from "./types.ts";
+import { type Guard, type Lease, volumesOf } from "./types.ts";
+
+type HomesOptions = LeasePaths & LeasesOptions & Pick<HolderDeps, "leader" | "publish">;
 
 export class Homes {
-  readonly #options: LeasesOptions & LeasePaths & { readonly leader: LeaseLeader };
+  readonly #options: HomesOptions;
   /** By the name of the lease's first volume. */
   readonly #holders = new Map<string, LeaseHolder>();
   #stop = { reason: "", untilMs: -Infinity };
 
-  constructor(options: LeasesOptions & LeasePaths & { readonly leader: LeaseLeader }) {
+  constructor(options: HomesOptions) {
     this.#options = options;
   }
 
@@ -66,7 +68,7 @@ export class Homes {
   }
 
   #add(volume: string, found?: Lease): LeaseHolder {
-    const { clock, keeperDir, leader, logger, random, recordsDir, volumes } = this.#options;
+    const { clock, keeperDir, leader, logger, publish, random, recordsDir, volumes } = this.#options;
     const isActive = (name: string): boolean =>
       volumes.named().some((record) => record.name === name && copyOf(record).state === "active");
     const hasWriters = (name: string): boolean => volumes.writersOf(name).length > 0;
@@ -83,7 +85,7 @@ export class Homes {
       // It must still disarm while the daemon stops.
       signal: new AbortController().signal,
     };
-    const holder = new LeaseHolder({ ...deps, hasWriters, leader, clock, logger }, found);
+    const holder = new LeaseHolder({ ...deps, hasWriters, leader, publish, clock, logger }, found);
     this.#holders.set(volume, holder);
     return holder;
   }

@@ -85,6 +85,8 @@ export class VolumeLeases {
     const names = written.flatMap((mount) => (failsOver(mount) || homes?.holding(mount.source) ? mount.source : []));
     const fenced = hasOwnCgroup ? undefined : names[0];
     const end = { reason: "a container that the guard cannot freeze has mounted the volume", planned: false };
+    // The keeper must know of a writer before it starts, because the daemon may stall then.
+    if (names.some((name) => homes?.holding(name)?.lease?.isShort === true)) this.#service?.publish();
     for (const name of names) {
       const isReady = await this.#inTime(async (soon) => {
         const holder = homes?.holding(name);

@@ -50,18 +50,14 @@ export class LeaseService {
 
   private constructor(options: LeaseServiceOptions) {
     const { addressOf, clock, grantor, keeperDir, leader, logger, random, recordsDir } = options;
-    const homes = (this.homes = new Homes(options));
+    const publish = (): void => this.publish();
+    const homes = (this.homes = new Homes({ ...options, publish }));
     const keeper = (this.keeper = new KeeperProcess({ dir: keeperDir, marksDir: recordsDir, clock, logger }));
     const board = fileBoard(keeperDir);
     const homeOrders = (): Orders["homes"] =>
       Object.fromEntries(homes.holders.flatMap((holder) => Object.entries(holder.orders())));
     this.#options = options;
     this.#book = new OrderBook({ board, homes: homeOrders, bootMs, random });
-    const publish = (): void => {
-      keeper.mount();
-      this.#book.publish();
-      this.#ordered.raise();
-    };
     const book = { standbys: this.#book.standbys, publish };
     const hasLeader = (): boolean => leader.isConnected;
     const marks = fileMarks(recordsDir);
@@ -79,6 +75,13 @@ export class LeaseService {
 
   get isGranting(): boolean {
     return this.#book.standbys.size > 0;
+  }
+
+  /** Passes changed orders to the keeper, and starts it if necessary. */
+  publish(): void {
+    this.keeper.mount();
+    this.#book.publish();
+    this.#ordered.raise();
   }
 
   /** Leaves the short leases to the keeper. */

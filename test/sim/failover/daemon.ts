@@ -54,6 +54,7 @@ export class Daemon {
       obstacle: () => (this.stopping === "daemon" ? "the daemon is stopping" : undefined),
       hasWriters: () => host.hasWriter,
       termOf: (id) => board.term(id).read(),
+      publish: () => this.book.publish(),
       isWritable: () => host.hasWriter || host.jobs.copies.reports()[0]?.disk?.state === VolumeDisk_State.ACTIVE,
       leader: {
         arm: (lease) => this.#call(lease, (to, request) => to.handlers.armVolumeLease(request, to.context)),

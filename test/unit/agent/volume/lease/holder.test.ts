@@ -26,6 +26,7 @@ function home(t: TestContext, { found, isFixed = false }: { found?: Lease; isFix
     isWritable: () => true,
     hasWriters: () => true,
     termOf: () => ({ ...grant, sentMs: bootMs(), snapshotMs: bootMs(), deadlineMs: bootMs() + SHORT.leaseMs }),
+    publish: () => void calls.push(`publish writers=${holder.orders()[LEASE.id]?.hasWriters}`),
     bootMs,
     clockId: "c",
     clock,
@@ -41,4 +42,11 @@ test("a restarted daemon arms its lease again, unless the guard no longer follow
   for (const { clock } of [followed, unfenced]) await clock.advance(500);
   assert.deepEqual(followed.calls, ["follow", "start", "arm"]);
   assert.deepEqual(unfenced.calls, ["start", "disarm", "lift", "remove"]);
+});
+
+test("the keeper knows of the writers before the guard can freeze them", async (t) => {
+  const { calls, clock, holder, signal } = home(t);
+  holder.offer(LEASE, signal).catch(() => undefined);
+  await clock.advance(500);
+  assert.deepEqual(calls, ["follow", "publish writers=true", "save", "start", "arm"]);
 });
