@@ -99,19 +99,21 @@ export class LeaseService {
       if (attempt === 1) logger.error("failed to run the lease keeper; retrying", { error: errorText(error) });
     };
     for (;;) {
-      await retry({ clock, signal, delay: PUBLISH_MS, onRetry }, () => this.#step());
-      await (this.#book.isEmpty ? this.#ordered.wait(signal) : clock.sleep(PUBLISH_MS, signal));
+      const isRunning = await retry({ clock, signal, delay: PUBLISH_MS, onRetry }, () => this.#step());
+      await (isRunning ? clock.sleep(PUBLISH_MS, signal) : this.#ordered.wait(signal));
     }
   }
 
-  #step(): Promise<void> {
+  /** Returns whether the keeper runs. */
+  #step(): Promise<boolean> {
     const { keeper } = this;
-    const step = async (): Promise<void> => {
+    const step = async (): Promise<boolean> => {
       await (this.#options.isMember() ? this.#standby.sweep() : this.#standby.clear());
-      if (this.#book.isEmpty) return keeper.stop(() => !this.#book.isEmpty, this.#signal);
+      if (this.#book.isEmpty) return keeper.stop(() => !this.#book.isEmpty, this.#signal).then(() => false);
       keeper.mount();
       this.#book.publish();
       await keeper.ensure(this.#book.leaseIds, this.#signal);
+      return true;
     };
     return this.#steps.run(step, this.#signal);
   }
