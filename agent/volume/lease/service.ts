@@ -52,10 +52,11 @@ export class LeaseService {
     const { addressOf, clock, grantor, keeperDir, leader, logger, random, recordsDir } = options;
     const publish = (): void => this.publish();
     const homes = (this.homes = new Homes({ ...options, publish }));
-    const keeper = (this.keeper = new KeeperProcess({ dir: keeperDir, marksDir: recordsDir, clock, logger }));
     const board = fileBoard(keeperDir);
     const homeOrders = (): Orders["homes"] =>
       Object.fromEntries(homes.holders.flatMap((holder) => Object.entries(holder.orders())));
+    const isHomeOf = (leaseId: string): boolean => Object.hasOwn(homeOrders(), leaseId);
+    const keeper = (this.keeper = new KeeperProcess({ dir: keeperDir, marksDir: recordsDir, isHomeOf, clock, logger }));
     this.#options = options;
     this.#book = new OrderBook({ board, homes: homeOrders, bootMs, random });
     const book = { standbys: this.#book.standbys, publish };

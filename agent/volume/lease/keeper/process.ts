@@ -26,6 +26,7 @@ const POLL_MS = 20;
 export interface KeeperProcessOptions {
   readonly dir: string;
   readonly marksDir: string;
+  readonly isHomeOf: (leaseId: string) => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -111,6 +112,8 @@ export class KeeperProcess {
   }
 
   #handOver(socket: Socket, leaseId: string): void {
+    // The peer is not authenticated yet, and the keeper must stay punctual however many connect.
+    if (!this.#options.isHomeOf(leaseId)) return void socket.destroy();
     const { fd } = (socket as unknown as { readonly _handle: { readonly fd: number } })._handle;
     const local = this.connect({ leaseId, socket: { pid: process.pid, fd, inode: fstatSync(fd).ino } });
     const close = (): void => {

@@ -9,7 +9,13 @@ import { socketPair } from "../../../../../native/socket-pair.ts";
 import { systemClock as clock } from "../../../../../proto/base/clock.ts";
 import { silentLogger as logger } from "../../../../../proto/base/log.ts";
 
-const keeper = new KeeperProcess({ dir: "/nonexistent", marksDir: "/nonexistent", clock, logger });
+const keeper = new KeeperProcess({
+  dir: "/nonexistent",
+  marksDir: "/nonexistent",
+  isHomeOf: () => true,
+  clock,
+  logger,
+});
 
 test("a TLS connection can still be routed by its server name", async () => {
   const [near, far] = socketPair();

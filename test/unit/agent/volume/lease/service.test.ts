@@ -1,12 +1,14 @@
 // A node runs its keeper only for its own leases.
 
+import assert from "node:assert/strict";
+import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { VolumeLeases } from "../../../../../agent/volume/lease/leases.ts";
 import type { LeasesOptions } from "../../../../../agent/volume/lease/paths.ts";
+import { socketPair } from "../../../../../native/socket-pair.ts";
 import { silentLogger as logger } from "../../../../../proto/base/log.ts";
 import { systemRandom as random } from "../../../../../proto/base/random.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
@@ -45,4 +47,20 @@ test("a keeper is stopped if its only lease ended while it started", async (t) =
   keeper.started.resolve(undefined);
   await clock.advance(500);
   assert.equal(keeper.isRunning, false);
+});
+
+test("only a greeting for one of the home's leases reaches the keeper", async (t) => {
+  const { leases, service } = await offered(t);
+  const connect = t.mock.method(service.keeper, "connect");
+  for (const id of ["other", "constructor", "", LEASE.id]) {
+    const [near, far] = socketPair();
+    leases.route(far, () => assert.fail("it was served"));
+    near.write(`tsswarm-lease ${id}\n`);
+    await once(near.resume(), "end");
+    near.destroy();
+  }
+  assert.deepEqual(
+    connect.mock.calls.map((call) => call.arguments[0].leaseId),
+    [LEASE.id],
+  );
 });
