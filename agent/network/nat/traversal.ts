@@ -33,8 +33,15 @@ export interface NatTraversalOptions {
   readonly apply: (signal: AbortSignal) => Promise<unknown>;
 }
 
-/** Serves the connections of a listening socket, which it takes over, until the returned function is called. */
-export type ServeTransfers = (fd: number) => Promise<() => void>;
+/** Takes over a socket that listens in the namespace at `tunnel`, and serves it until the returned function is called. */
+export type ServeTransfers = (fd: number, tunnel: string) => Promise<() => void>;
+
+export interface TunnelDial {
+  /** A Unix socket that leads to `to`. */
+  readonly socket: string;
+  readonly to: { readonly host: string; readonly port: number; readonly tunnel: string };
+  readonly close: () => void;
+}
 
 export class NatTraversal {
   readonly #options: NatTraversalOptions;
@@ -89,11 +96,12 @@ export class NatTraversal {
   }
 
   /** Opens a Unix socket that leads to the node's transfer port. Undefined if the node's own address should be used. */
-  dial(nodeId: string): { readonly socket: string; readonly close: () => void } | undefined {
+  dial(nodeId: string): TunnelDial | undefined {
     const host = this.#addresses.get(nodeId);
     if (host === undefined) return undefined;
     const socket = join(this.#options.dir, `peer-${this.#dialed++}`);
-    return { socket, close: forward({ ...this.#options, socket, host, port: TRANSFER_PORT }) };
+    const to = { host, port: TRANSFER_PORT, tunnel: this.#options.path };
+    return { socket, to, close: forward({ ...this.#options, ...to, socket }) };
   }
 
   /** Returns whether the node's host replied, or undefined if the node's own address should be probed. */
@@ -155,7 +163,7 @@ export class NatTraversal {
       this.#listener?.stop();
       this.#listener = undefined;
       if (serve !== undefined) {
-        const stop = await serve(await worker.openListener({ path, port: TRANSFER_PORT }));
+        const stop = await serve(await worker.openListener({ path, port: TRANSFER_PORT }), path);
         if (signal.aborted) stop();
         else this.#listener = { serve, stop };
       }

@@ -15,7 +15,7 @@ import { DISARM_MS } from "../../../proto/model/volume/lease.ts";
 import { failsOver } from "../../../proto/model/volume/sized.ts";
 import { LeaseGrantor } from "./grantor.ts";
 import type { LeaseHolder } from "./holder.ts";
-import type { StandbyOrder } from "./keeper/types.ts";
+import type { ImagePort } from "./keeper/types.ts";
 import { SessionLeader } from "./leader.ts";
 import { type LeasesOptions, cgroupOf, leasePaths } from "./paths.ts";
 import type { LeaseService } from "./service.ts";
@@ -30,7 +30,7 @@ export class VolumeLeases {
   readonly leader: SessionLeader;
   readonly #options: LeasesOptions;
   /** By node ID. */
-  readonly #addresses = new BoundedMap<string, NonNullable<StandbyOrder["home"]>>(ADDRESSES_MAX);
+  readonly #addresses = new BoundedMap<string, ImagePort>(ADDRESSES_MAX);
   #loading: Promise<LeaseService> | undefined;
   #service: LeaseService | undefined;
 
@@ -48,7 +48,7 @@ export class VolumeLeases {
 
   load(): Promise<LeaseService> {
     const { grantor, leader } = this;
-    const addressOf = (nodeId: string): StandbyOrder["home"] => this.#addresses.get(nodeId);
+    const addressOf = (nodeId: string): ImagePort | undefined => this.#addresses.get(nodeId);
     const options = { ...this.#options, ...leasePaths(this.#options), addressOf, grantor, leader };
     return (this.#loading ??= import("./service.ts").then(
       async ({ LeaseService }) => (this.#service = await LeaseService.open(options)),
@@ -60,16 +60,14 @@ export class VolumeLeases {
     return this.#holders.some(({ lease }) => lease?.id === leaseId);
   }
 
-  /** Records where a peer's image port is, or undefined if only this daemon can reach it. */
-  noteAddress(nodeId: string, address: StandbyOrder["home"]): void {
-    if (address === undefined) this.#addresses.delete(nodeId);
-    else this.#addresses.set(nodeId, address);
+  noteAddress(nodeId: string, address: ImagePort): void {
+    this.#addresses.set(nodeId, address);
   }
 
   /** Takes a connection to the image port if it is for the keeper, and otherwise calls `serve`. */
-  route(socket: Socket, serve: () => void): void {
+  route(socket: Socket, serve: () => void, tunnel?: ImagePort["tunnel"]): void {
     if (this.#service === undefined) serve();
-    else this.#service.keeper.route(socket, serve);
+    else this.#service.keeper.route(socket, serve, tunnel);
   }
 
   /**

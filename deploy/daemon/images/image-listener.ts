@@ -45,7 +45,7 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
   const dial = (
     peer: { readonly addr: string; readonly nodeId: string },
     tuning: typeof BULK | typeof PIPE,
-  ): RpcChannel & { readonly tunnelPath?: string } => {
+  ): RpcChannel & { readonly tunnel?: ReturnType<NatTraversal["dial"]> } => {
     const { credentials: own, options: named } = peerCredentials(identity.tls, peer.nodeId);
     const security = { credentials: own, options: { ...named, ...tuning } };
     const tunnel = nat.dial(peer.nodeId);
@@ -55,7 +55,7 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
       channel.close();
       tunnel.close();
     };
-    return { client: channel.client, peer: `${peer.addr} through the tunnel`, close, tunnelPath: tunnel.socket };
+    return { client: channel.client, peer: `${peer.addr} through the tunnel`, close, tunnel };
   };
   const leaveImages = peers.join(
     (peer) => {
@@ -66,9 +66,10 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
   );
   const leaveJobs = volumeJobs.join(identity.info.nodeId, (peer) => {
     const channel = dial(peer, PIPE);
-    const { tunnelPath: path } = channel;
-    const to = path === undefined ? splitHostPort(peer.addr, { flag: "address" }) : { path };
-    leases.noteAddress(peer.nodeId, "path" in to ? undefined : to);
+    const { tunnel } = channel;
+    const address = tunnel?.to ?? splitHostPort(peer.addr, { flag: "address" });
+    const to = tunnel === undefined ? address : { path: tunnel.socket };
+    leases.noteAddress(peer.nodeId, address);
     const client = withPipeSocket(createClient(VOLUME_PIPE, channel), { ...peer, to, identity: identity.tls, clock });
     return { client, close: () => channel.close() };
   });
@@ -92,15 +93,18 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
     credentials.reload();
     callers.closeUntrusted();
   });
-  const leaveTunnel = nat.serve((fd) => server.listenTlsOn(fd, credentials, sockets.route));
-  const route: RouteConnection = (socket, serve) => leases.route(socket, () => sockets.route(socket, serve));
+  const routeIn =
+    (tunnel?: string): RouteConnection =>
+    (socket, serve) =>
+      leases.route(socket, () => sockets.route(socket, serve), tunnel);
+  const leaveTunnel = nat.serve((fd, tunnel) => server.listenTlsOn(fd, credentials, routeIn(tunnel)));
   const { host } = splitHostPort(listenAddr, { flag: "--listen-addr" });
   // Firewalls that follow the manual allow no port after that of hosts with dockerd.
   const ports = flags.isImagePortSet || port === DEFAULTS.imagePortBesideDocker ? [port] : [port, port + 1];
   let problem = "";
   const listen = async (): Promise<boolean> => {
     const gate = await listenOnFirst(ports, (each) =>
-      server.listenTls(joinHostPort({ host, port: each }), credentials, route),
+      server.listenTls(joinHostPort({ host, port: each }), credentials, routeIn()),
     );
     if (gate.port === 0 && gate.problem === problem) return false;
     ({ problem } = gate);

@@ -17,6 +17,8 @@ export interface Handover {
   readonly leaseId: string;
   /** A standby's connection for the keeper to take. Without one, the daemon relays the lease job's pipe. */
   readonly socket?: { readonly pid: number; readonly fd: number; readonly inode: number };
+  /** Where the tunnel's namespace is pinned, if the socket is inside it. */
+  readonly tunnel?: string | undefined;
 }
 
 export function onMessages(socket: Socket, take: (message: Message) => void): void {

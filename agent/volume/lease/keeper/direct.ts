@@ -2,11 +2,12 @@
 // dials and greets, and the home starts the handshake, so that the home's daemon has read none of it.
 
 import { createHmac } from "node:crypto";
-import { type Socket, connect as connectTcp } from "node:net";
+import { Socket } from "node:net";
 import { connect, createServer } from "node:tls";
 import type { Clock } from "../../../../proto/base/clock.ts";
 import { GREETING } from "./channel.ts";
-import type { StandbyOrder } from "./types.ts";
+import { openInTunnel } from "./tunnel.ts";
+import type { ImagePort } from "./types.ts";
 
 /** TLS 1.3 would also accept a certificate instead of the key. */
 const PSK_ONLY = { ciphers: "ECDHE-PSK-CHACHA20-POLY1305", minVersion: "TLSv1.2", maxVersion: "TLSv1.2" } as const;
@@ -42,12 +43,20 @@ export function greetStandby(socket: Socket, { clock, key, leaseId }: Secured): 
 }
 
 /** The standby's end. Resolves with undefined if it fails. */
-export function dialHome(
-  home: NonNullable<StandbyOrder["home"]>,
-  { clock, key, leaseId }: Secured,
-): Promise<Socket | undefined> {
+export async function dialHome({ host, port, tunnel }: ImagePort, secured: Secured): Promise<Socket | undefined> {
+  // The tunnel may be down for now, and the standby dials again.
+  const options =
+    tunnel === undefined
+      ? {}
+      : await openInTunnel(tunnel).then(
+          (fd) => ({ fd }),
+          () => undefined,
+        );
+  return options && greetHome(new Socket(options).setNoDelay().connect({ host, port }), secured);
+}
+
+function greetHome(socket: Socket, { clock, key, leaseId }: Secured): Promise<Socket | undefined> {
   return new Promise((resolve) => {
-    const socket = connectTcp({ ...home, noDelay: true });
     let cancel = clock.after(CONNECT_MS_MAX, () => socket.destroy());
     const server = createServer({ ...PSK_ONLY, pskCallback: () => Buffer.from(key, "hex") }, (secure) => {
       cancel();

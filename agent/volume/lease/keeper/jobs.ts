@@ -13,7 +13,7 @@ import type { LeaseHolder } from "../holder.ts";
 import { leaseIn, leasedVolumesIn } from "../job.ts";
 import type { KeeperProcess } from "./process.ts";
 import type { GrantStatus, StandbyOrders } from "./standby-orders.ts";
-import type { StandbyOrder } from "./types.ts";
+import type { ImagePort } from "./types.ts";
 
 const RETRY_MS = 500;
 /** For a keeper that is starting. */
@@ -25,7 +25,7 @@ export interface ShortJobDeps {
   readonly holderOf: (volume: string) => LeaseHolder;
   /** Passes changed orders to the keeper. */
   readonly publish: () => void;
-  readonly addressOf: (nodeId: string) => StandbyOrder["home"];
+  readonly addressOf: (nodeId: string) => ImagePort | undefined;
   readonly clock: Clock;
 }
 

@@ -1,5 +1,5 @@
-// The keeper's connections. Each lease has one that its daemons relay, and a direct one wherever the standby can reach
-// the home's image port. The home renews over the relayed one only while the direct one is silent.
+// The keeper's connections. Each lease has one that its daemons relay, and a direct one from the standby to the home's
+// image port. The home renews over the relayed one only while the direct one is silent.
 
 import { Socket } from "node:net";
 import { copySocket } from "../../../../native/index.ts";
@@ -9,6 +9,7 @@ import { type Handover, type Message, grantIn, onMessages, renewalIn, send } fro
 import { dialHome, greetStandby, keyOf } from "./direct.ts";
 import type { Keeper } from "./keeper.ts";
 import type { Route } from "./renewer.ts";
+import { closeWithTunnel } from "./tunnel.ts";
 import type { Orders } from "./types.ts";
 
 /** After this silence on the direct connection, the standby dials another, and then the home uses the relayed one. */
@@ -60,7 +61,7 @@ export class KeeperLinks {
       link.dueMs = Infinity;
       void dialHome(home, { leaseId, key, clock: this.#clock }).then((socket) => {
         link.dueMs = this.#clock.monotonicMs() + (socket === undefined ? DIAL_PAUSE_MS : REDIAL_AFTER_MS);
-        if (socket !== undefined) this.#attach(leaseId, "direct", socket);
+        if (socket !== undefined) this.#attachDirect({ leaseId, tunnel: home.tunnel }, socket);
       });
     }
     return true;
@@ -69,12 +70,12 @@ export class KeeperLinks {
   /** Takes a connection from the daemon. */
   accept(local: Socket): void {
     let take = (first: Message): void => {
-      const { leaseId, socket } = first as unknown as Handover;
+      const { leaseId, socket, tunnel } = first as unknown as Handover;
       take = (message) => this.#take(leaseId, "relayed", message);
       // The daemon may have published the lease since the last step.
       this.step();
       if (socket === undefined) this.#relay(local, leaseId);
-      else this.#takeOver(local, { leaseId, socket });
+      else this.#takeOver(local, { leaseId, socket, tunnel });
     };
     // An error is followed by "close".
     local.on("error", () => undefined);
@@ -88,7 +89,7 @@ export class KeeperLinks {
   }
 
   /** The daemon closes `local` once it has closed its copy of the socket, from which it could otherwise still read. */
-  #takeOver(local: Socket, { leaseId, socket }: Required<Handover>): void {
+  #takeOver(local: Socket, { leaseId, socket, tunnel }: Required<Handover>): void {
     const key = this.#homeKey(leaseId);
     const fd = this.#handshakes < HANDSHAKES_MAX && key !== undefined ? copySocket(socket.pid, socket) : undefined;
     if (fd === undefined || key === undefined) return void local.destroy();
@@ -98,7 +99,7 @@ export class KeeperLinks {
       const plain = new Socket({ fd }).on("error", () => undefined);
       void greetStandby(plain, { leaseId, key, clock: this.#clock }).then((secure) => {
         this.#handshakes -= 1;
-        if (secure !== undefined) this.#attach(leaseId, "direct", secure);
+        if (secure !== undefined) this.#attachDirect({ leaseId, tunnel }, secure);
       });
     });
   }
@@ -108,14 +109,21 @@ export class KeeperLinks {
     return orders && Object.hasOwn(orders.homes, leaseId) ? keyOf({ leaseId, secret: orders.secret }) : undefined;
   }
 
-  #attach(leaseId: string, route: Route, socket: Socket): void {
+  /** Closes the socket and returns undefined if the lease has ended. */
+  #attach(leaseId: string, route: Route, socket: Socket): Link | undefined {
     const link = this.#links.get(leaseId);
     if (link === undefined) return void socket.destroy();
     link[route]?.destroy();
     link[route] = socket;
-    if (route === "relayed") return;
+    return link;
+  }
+
+  #attachDirect({ leaseId, tunnel }: Handover, socket: Socket): void {
+    const link = this.#attach(leaseId, "direct", socket);
+    if (link === undefined) return;
+    if (tunnel !== undefined) closeWithTunnel(socket, tunnel, this.#clock);
     link.heardMs = Math.max(link.heardMs, this.#clock.monotonicMs() - REDIAL_AFTER_MS);
-    onMessages(socket, (message) => this.#take(leaseId, route, message));
+    onMessages(socket, (message) => this.#take(leaseId, "direct", message));
     if (this.#homeKey(leaseId) !== undefined) this.#renew(leaseId, link);
   }
 

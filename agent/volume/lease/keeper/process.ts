@@ -88,7 +88,7 @@ export class KeeperProcess {
   }
 
   /** Hands a connection to the keeper if a standby's keeper has opened it, and otherwise calls `serve`. */
-  route(socket: Socket, serve: () => void): void {
+  route(socket: Socket, serve: () => void, tunnel?: string): void {
     const close = (): void => void socket.destroy();
     const read = (): void => {
       const bytes = socket.read(socket.readableLength) as Buffer | null;
@@ -96,7 +96,7 @@ export class KeeperProcess {
       socket.off("readable", read).off("end", close);
       // The greeting is one short write, and the standby dials again if it arrives in pieces.
       if (bytes.toString("latin1", 0, GREETING.length) === GREETING)
-        this.#handOver(socket, bytes.toString("latin1", GREETING.length, 256).trimEnd());
+        this.#handOver(socket, { leaseId: bytes.toString("latin1", GREETING.length, 256).trimEnd(), tunnel });
       else {
         socket.unshift(bytes);
         serve();
@@ -111,11 +111,11 @@ export class KeeperProcess {
     return own !== undefined && own.dev !== statSync(dirname(dir)).dev;
   }
 
-  #handOver(socket: Socket, leaseId: string): void {
+  #handOver(socket: Socket, { leaseId, tunnel }: Handover): void {
     // The peer is not authenticated yet, and the keeper must stay punctual however many connect.
     if (!this.#options.isHomeOf(leaseId)) return void socket.destroy();
     const { fd } = (socket as unknown as { readonly _handle: { readonly fd: number } })._handle;
-    const local = this.connect({ leaseId, socket: { pid: process.pid, fd, inode: fstatSync(fd).ino } });
+    const local = this.connect({ leaseId, tunnel, socket: { pid: process.pid, fd, inode: fstatSync(fd).ino } });
     const close = (): void => {
       cancel();
       socket.destroy();

@@ -74,8 +74,14 @@ export interface StandbyOrder extends GrantedLease {
   readonly end?: "drop" | "expire" | "revoke" | undefined;
   /** When its job was removed. */
   readonly releasedMs?: number | undefined;
-  /** The home's image port, if it can be reached without the daemons. */
-  readonly home?: { readonly host: string; readonly port: number } | undefined;
+  readonly home?: ImagePort | undefined;
+}
+
+export interface ImagePort {
+  readonly host: string;
+  readonly port: number;
+  /** Across NAT, the address is inside the tunnel whose namespace is pinned here. */
+  readonly tunnel?: string;
 }
 
 /** What the daemon wants from its keeper. */
