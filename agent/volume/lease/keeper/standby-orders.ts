@@ -12,7 +12,7 @@ import type { Board, GrantedLease, Ledger, Marks, StandbyOrder } from "./types.t
 
 const POLL_MS = 50;
 const STATUS_MS = 250;
-/** A leader that has sent no job for an earlier daemon's lease within this time has removed it. */
+/** A leader that has sent no job for a lease within this time has removed it. */
 const UNCLAIMED_MS_MAX = 60_000;
 
 export interface StandbyOrdersDeps {
@@ -34,13 +34,14 @@ export interface GrantStatus {
 
 export class StandbyOrders {
   readonly #deps: StandbyOrdersDeps;
-  /** The IDs of the leases whose jobs have run in this daemon. */
+  /** The IDs of the leases whose jobs are running. */
   readonly #claimed = new Set<string>();
-  #leaderlessMs: number;
+  /** When there last was no leader, or a job ended. */
+  #unsettledMs: number;
 
   constructor(deps: StandbyOrdersDeps) {
     this.#deps = deps;
-    this.#leaderlessMs = deps.bootMs();
+    this.#unsettledMs = deps.bootMs();
   }
 
   /** Restores the orders from before a reboot. Call it first. */
@@ -56,13 +57,20 @@ export class StandbyOrders {
     const { board, book, clock, grantor, marks } = this.#deps;
     const { id, volumes } = lease;
     const steady = steadied(this.#deps.bootMs);
-    this.#claimed.add(id);
     if (!book.standbys.has(id)) {
       await marks.create(lease);
       book.standbys.set(id, { ...lease, found: "new", stamps: volumes.map(() => null) });
     }
     this.change(id, { releasedMs: undefined });
+    // The job also ends when the node reconnects to a cluster that was forced anew, and may then never run again.
+    using claim = new DisposableStack();
+    claim.defer(() => {
+      this.#claimed.delete(id);
+      this.#unsettledMs = this.#deps.bootMs();
+    });
     for (;;) {
+      // An earlier run of the job may end after this one has started.
+      this.#claimed.add(id);
       const order = book.standbys.get(id);
       if (order === undefined || order.end === "drop") throw preconditionError("the standby has ended the lease");
       const ledger = board.ledger(id).read();
@@ -150,7 +158,7 @@ export class StandbyOrders {
   /** Removes what is left of leases that have ended. Call it regularly. */
   async sweep(): Promise<void> {
     const { board, book, bootMs, hasLeader } = this.#deps;
-    if (!hasLeader()) this.#leaderlessMs = bootMs();
+    if (!hasLeader()) this.#unsettledMs = bootMs();
     for (const [id, order] of book.standbys) {
       const ledger = board.ledger(id).read();
       // Should the ledger be deleted, the next keeper must assume the worst.
@@ -159,7 +167,7 @@ export class StandbyOrders {
       else if (order.releasedMs !== undefined) {
         const endMs = Math.min(order.releasedMs + SHORT.daemonPauseMs, ledger?.expiresMs ?? 0);
         if (bootMs() >= endMs) this.change(id, { end: "drop" });
-      } else if (!this.#claimed.has(id) && bootMs() - this.#leaderlessMs > UNCLAIMED_MS_MAX) this.release(id);
+      } else if (!this.#claimed.has(id) && bootMs() - this.#unsettledMs > UNCLAIMED_MS_MAX) this.release(id);
     }
   }
 
@@ -171,7 +179,6 @@ export class StandbyOrders {
   async #remove(leaseId: string): Promise<void> {
     await this.#deps.marks.remove(leaseId);
     this.#deps.book.standbys.delete(leaseId);
-    this.#claimed.delete(leaseId);
   }
 
   #isOver(ledger: Ledger | undefined): boolean {
