@@ -359,7 +359,8 @@ export class LocalVolumes {
   /** Most nodes have no volume that follows an image, so its code is loaded on first use. */
   async #refills(): Promise<Refills> {
     const { Refills } = await import("./refill.ts");
-    return new Refills({ ...this.#options, catalog: this.#catalog, staging: this.staging, tool: this.tool });
+    const { staging, tool } = this;
+    return new Refills({ ...this.#options, catalog: this.#catalog, sized: () => this.sized(), staging, tool });
   }
 
   #withLock<T>(name: string, action: () => Promise<T>, signal: AbortSignal): Promise<T> {

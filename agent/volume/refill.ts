@@ -10,7 +10,8 @@ import type { Logger } from "../../proto/base/log.ts";
 import { isWithin } from "../../proto/base/path.ts";
 import { type Reason, because } from "../../proto/base/reason.ts";
 import { shortList } from "../../proto/base/text.ts";
-import { isExternal } from "./backends.ts";
+import { isExternal, kindOf } from "./backends.ts";
+import type { SizedVolumes } from "./btrfs/sized-volumes.ts";
 import type { VolumeCatalog } from "./catalog.ts";
 import { exists, isEmpty } from "./content.ts";
 import { ORIGIN_LABEL, digestOf, listFiles, listPath, originIn, readList, writeList } from "./image-files.ts";
@@ -42,6 +43,7 @@ export interface Origin extends ImageDirectory {
 interface RefillDeps {
   readonly catalog: VolumeCatalog;
   readonly staging: StagedCopies;
+  readonly sized: () => Promise<SizedVolumes>;
   readonly tool: VolumeTool;
   readonly logger: Logger;
 }
@@ -111,7 +113,7 @@ export class Refills {
     { blocker, image, isShared }: Sharing & { readonly image: Unpacked },
     signal: AbortSignal,
   ): Promise<void> {
-    const { staging, tool } = this.#deps;
+    const { catalog, staging, tool } = this.#deps;
     const { path, record } = volume;
     const { files: after, origin } = image;
     const { images } = originIn(record);
@@ -131,9 +133,10 @@ export class Refills {
           : "both a task and the image have changed";
       throw fail(`${cause} ${shortList(conflicts, FILES_SHOWN_MAX)}`);
     }
+    const isSized = kindOf(record) === "sized";
     // Replacing the directory would take the volume off a disk that was mounted or linked there.
     const [outer, inner] = await Promise.all([lstat(path), lstat(root)]);
-    if (plan.steps.length > 0 && (outer.dev !== inner.dev || !inner.isDirectory()))
+    if (plan.steps.length > 0 && !isSized && (outer.dev !== inner.dev || !inner.isDirectory()))
       throw fail(`${root} is a mount point or a symlink`);
     if (plan.steps.length > 0 && blocker !== undefined)
       throw preconditionError(
@@ -142,6 +145,13 @@ export class Refills {
     if (origin.isTrial === true) return;
     if (plan.steps.length === 0) return this.#save(volume, image);
     if (isShared) throw fail("another container is running on it, and must stop first", because("volume-in-use"));
+    const merged = withOrigin(record, origin, digestOf(after));
+    if (isSized) {
+      const { mergeInPlace } = await import("./btrfs/in-place/merge.ts");
+      await catalog.displaceEarlier(path);
+      await writeList(path, after);
+      return mergeInPlace(this.#deps, { plan, image: image.root, record: merged }, signal);
+    }
     // The copy replaces the volume together with its record, so a crash leaves one version or the other.
     await staging.createVolume(async (id) => {
       const { path: staged } = await staging.staged(id, record);
@@ -149,7 +159,7 @@ export class Refills {
       await applyMerge(plan, { image: image.root, root: join(staged, DATA) }, signal);
       await writeList(staged, after);
       await syncFileSystem(staged, signal);
-      return { path: staged, record: withOrigin(record, origin, digestOf(after)) };
+      return { path: staged, record: merged };
     }, signal);
   }
 

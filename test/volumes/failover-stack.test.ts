@@ -44,6 +44,14 @@ test("the second up moves, converts and protects all its data, which survives th
   assert.equal(output.match(/^Volume \S+ is protected by m\d$/gm)?.length, 4, output);
   assert.match(await project.run("up"), /is up to date/);
 
+  // A new image's files reach the converted VOLUME.
+  project.write({
+    "db/Dockerfile":
+      "FROM tsswarm/demo:1\nRUN mkdir -p /var/lib/db && echo 2 > /var/lib/db/version\nVOLUME /var/lib/db\n",
+  });
+  await project.run("up");
+  assert.equal(await project.exec("db", "cat /var/lib/db/version"), "2\n");
+
   const { home, standby } = await untilProtected(lab, "shop_uploads");
   await lab.cut(home, "both");
   await lab.powerOff(home);

@@ -1,16 +1,14 @@
 // The life of a volume's writable subvolume: it is created empty or from a snapshot, and ends as a snapshot.
 
-import { chmod } from "node:fs/promises";
 import { hasErrno, preconditionError, unlessErrno } from "../../../proto/base/errors.ts";
 import { type VolumeRecord, copyOf } from "../record.ts";
-import { run, runTool } from "./commands.ts";
+import { runTool } from "./commands.ts";
 import type { Pool } from "./pool.ts";
-import { dataIn, inspectSubvolume, setReadOnly, snapshotSubvolume } from "./subvolumes.ts";
+import { createSubvolume, dataIn, inspectSubvolume, setReadOnly, snapshotSubvolume } from "./subvolumes.ts";
 
 export async function createLive(pool: Pool, signal: AbortSignal): Promise<void> {
   await pool.withTemporary(async (dir) => {
-    await run(["btrfs", "subvolume", "create", dataIn(dir)], signal);
-    await chmod(dataIn(dir), 0o755);
+    await createSubvolume(dir, signal);
     await pool.move({ from: dir, to: pool.live });
   }, signal);
   await pool.sync(signal);

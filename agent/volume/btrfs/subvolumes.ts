@@ -1,7 +1,7 @@
 // Operations on subvolumes. Each is called "data" and has a directory to itself, because a read-only subvolume cannot
 // be moved but its directory can. The functions take that directory.
 
-import { lstat } from "node:fs/promises";
+import { chmod, lstat } from "node:fs/promises";
 import { join } from "node:path";
 import { removeLargeTree } from "../../../native/index.ts";
 import { unlessMissing } from "../../../proto/base/disk.ts";
@@ -44,6 +44,11 @@ async function hasNestedSubvolumes(dir: string, signal: AbortSignal): Promise<bo
 /** Whether the kernel has yet to free the space of a deleted subvolume. */
 export async function hasDeletedSubvolumes(root: string, signal: AbortSignal): Promise<boolean> {
   return (await run(["btrfs", "subvolume", "list", "-d", root], signal)).trim() !== "";
+}
+
+export async function createSubvolume(dir: string, signal: AbortSignal): Promise<void> {
+  await run(["btrfs", "subvolume", "create", dataIn(dir)], signal);
+  await chmod(dataIn(dir), 0o755);
 }
 
 export async function snapshotSubvolume(

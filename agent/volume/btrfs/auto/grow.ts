@@ -78,7 +78,16 @@ export async function growForFiles(
     sources.push({ layers: seed.layers, path: seed.subpath });
   let bytes = 0;
   for (const source of sources) bytes += await imageDirectoryBytes(source, signal);
-  if (bytes === 0) return;
+  if (bytes > 0) await growByBytes(sized, { bytes, save, volume }, signal);
+}
+
+/** Makes room for that much more data, or throws ResourceExhausted. The caller holds the volume's lock. */
+export async function growByBytes(
+  sized: SizedVolumes,
+  { bytes, save, volume }: Pick<LockedVolume, "save"> & { readonly volume: StoredVolume; readonly bytes: number },
+  signal: AbortSignal,
+): Promise<void> {
+  const { path, record } = volume;
   const { capacityBytes, growthLimitBytes = 0 } = optionsOf(record);
   const { availableBytes, usedBytes } = await spaceOf(path);
   const leastBytes = leastSizeBytes(usedBytes + bytes);

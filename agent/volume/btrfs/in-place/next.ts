@@ -1,6 +1,7 @@
-// The subvolume that becomes the live one with an epoch, in `pool/next/EPOCH/data`. Saving the volume's record with that
-// epoch commits the change, so a crash leaves the old data with the old epoch or the new data with the new one.
+// The subvolume that becomes the live one with an epoch or with certain labels, in `pool/next/NAME/data`. Saving the
+// volume's record with those commits the change, so a crash leaves the old data and record or the new ones.
 
+import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { namesIn } from "../../../../proto/base/optional-files.ts";
 import { type VolumeRecord, copyOf } from "../../record.ts";
@@ -8,6 +9,12 @@ import { deleteLive } from "../live.ts";
 import type { Pool } from "../pool.ts";
 
 export const NEXT = "next";
+
+/** The name of a change that keeps the epoch. */
+export function nameForLabels({ labels }: VolumeRecord): string {
+  const sorted = Object.entries(labels).sort(([a], [b]) => (a < b ? -1 : 1));
+  return createHash("sha256").update(JSON.stringify(sorted)).digest("hex");
+}
 
 /** Completes a change that the record has committed, and discards any other. Call it under the volume's lock. */
 export async function settleNext(pool: Pool, record: VolumeRecord, signal: AbortSignal): Promise<void> {
@@ -19,6 +26,7 @@ export async function settleNext(pool: Pool, record: VolumeRecord, signal: Abort
       await pool.move({ from: dir, to: pool.live });
       await pool.sync(signal);
     };
-    await (name === String(epoch) && state !== "replica" ? pool.editing.run(replace, signal) : pool.delete(dir));
+    const isCommitted = name === String(epoch) || name === nameForLabels(record);
+    await (isCommitted && state !== "replica" ? pool.editing.run(replace, signal) : pool.delete(dir));
   }
 }

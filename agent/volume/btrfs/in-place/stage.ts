@@ -1,7 +1,7 @@
 // Stages a restore inside the file system of the volume that it replaces, so that the volume keeps its history. The
 // data is in `pool/staged/ID/data`, and the staged copy has only the record, the list of sent files and a marker.
 
-import { chmod, mkdir } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { writeAtomic } from "../../../../proto/base/durable.ts";
 import { exhausted } from "../../../../proto/base/errors.ts";
@@ -10,10 +10,9 @@ import { type Filled, type Filling, sizeToHold } from "../../backup/room.ts";
 import { exists } from "../../content.ts";
 import { IN_POOL } from "../../staging.ts";
 import type { LockedVolume, VolumeTemplate } from "../../types.ts";
-import { run } from "../commands.ts";
 import type { Pool } from "../pool.ts";
 import type { SizedPools } from "../types.ts";
-import { dataIn } from "../subvolumes.ts";
+import { createSubvolume, dataIn } from "../subvolumes.ts";
 import { STAGED, borrowRoom, noteRoom } from "./room.ts";
 
 interface Staging {
@@ -56,8 +55,7 @@ export async function fillInPlace(
   const { name } = template;
   const write = async (pool: Pool, signal: AbortSignal): Promise<Filled> => {
     const create = async (dir: string): Promise<void> => {
-      await pool.withReserve(() => run(["btrfs", "subvolume", "create", dataIn(dir)], signal), signal);
-      await chmod(dataIn(dir), 0o755);
+      await pool.withReserve(() => createSubvolume(dir, signal), signal);
       await noteRoom(pool, { dir, bytes: sizeToHold({ bytes: needBytes, entries }) }, signal);
     };
     const filled = await stageInPlace(sized, { pool, stagedId, template, create }, signal);
