@@ -204,10 +204,12 @@ export class VolumeMounts {
       await this.#catalog.save({ ...record, copy: { ...record.copy, unusedSinceMs: undefined } });
     const backend = await this.#catalog.backends.of(record);
     await backend.mount(volume, signal);
-    if (kindOf(record) === "sized" && hasGrowthOption(record.options)) {
+    const grow = async (): Promise<void> => {
+      if (kindOf(record) !== "sized" || !hasGrowthOption(record.options)) return;
       const growth = { use, volume: this.#catalog.find(name), save: this.#catalog.save.bind(this.#catalog) };
-      await (await import("./btrfs/auto/grow.ts")).growForFiles(await this.#deps.volumes.sized(), growth, signal);
-    }
+      await (await import("./btrfs/auto/for-files.ts")).growForFiles(await this.#deps.volumes.sized(), growth, signal);
+    };
+    await grow();
     const mountpoint = await backend.mountFor?.(volume, containerId, signal);
     if (mountpoint !== undefined && mountpoint !== record.mountpoint)
       await this.#catalog.save({ ...record, mountpoint });
@@ -223,6 +225,8 @@ export class VolumeMounts {
     const blocker = this.#users.unmanaged(name)?.task;
     if (DIRECTORY_LABEL in record.labels) await this.#updateDirectory(use, { containerId, data }, signal);
     if (origin !== undefined) await (await this.#deps.refills()).follow({ name, origin, isShared, blocker }, signal);
+    // A renewal empties the volume, which then gets all of the image's files.
+    if (origin?.renewal?.isDue === true) await grow();
     if (use.createsSubpath === true && subpath !== "")
       await this.#deps.volumes.tool.createSubpath({ data, subpath }, signal);
     await this.#deps.content.fill(

@@ -84,7 +84,7 @@ export class Refills {
     { name, origin, ...sharing }: Sharing & { readonly name: string; readonly origin: Origin },
     signal: AbortSignal,
   ): Promise<void> {
-    if ((await this.#renew({ name, origin, ...sharing })) && origin.isTrial === true) return;
+    if ((await this.#renew({ name, origin, ...sharing }, signal)) && origin.isTrial === true) return;
     const volume = this.#deps.catalog.find(name);
     const { path, record } = volume;
     if (isExternal(record)) return;
@@ -96,16 +96,15 @@ export class Refills {
   }
 
   /** Returns whether the task gets other data than the volume had. */
-  async #renew({
-    name,
-    origin,
-    ...sharing
-  }: Sharing & { readonly name: string; readonly origin: Origin }): Promise<boolean> {
+  async #renew(
+    { name, origin, ...sharing }: Sharing & { readonly name: string; readonly origin: Origin },
+    signal: AbortSignal,
+  ): Promise<boolean> {
     const { isTrial = false, renewal } = origin;
     const volume = this.#deps.catalog.find(name);
     if (renewal === undefined || (renewal.id === "" && !(RENEWAL_LABEL in volume.record.labels))) return false;
     const { followRenewal } = await import("./renew.ts");
-    return followRenewal(this.#deps, { ...sharing, isTrial, renewal, volume });
+    return followRenewal(this.#deps, { ...sharing, isTrial, renewal, volume }, signal);
   }
 
   async #merge(

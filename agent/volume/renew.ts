@@ -11,6 +11,7 @@ import { preconditionError } from "../../proto/base/errors.ts";
 import { readJsonFile } from "../../proto/base/json-file.ts";
 import { because } from "../../proto/base/reason.ts";
 import { kindOf } from "./backends.ts";
+import type { RenewDeps } from "./btrfs/in-place/renew.ts";
 import type { VolumeCatalog } from "./catalog.ts";
 import { exists, isEmpty } from "./content.ts";
 import { ORIGIN_LABEL } from "./image-files.ts";
@@ -26,8 +27,7 @@ interface Outcome {
   readonly undo: boolean;
 }
 
-interface Deps {
-  readonly catalog: VolumeCatalog;
+interface Deps extends RenewDeps {
   readonly staging: StagedCopies;
 }
 
@@ -41,7 +41,8 @@ interface Request extends Sharing {
  * Gives the volume the data of the task's renewal, and returns whether that is other data than it had. A trial only
  * checks that this is possible. Call it under the volume's lock.
  */
-export async function followRenewal({ catalog, staging }: Deps, request: Request): Promise<boolean> {
+export async function followRenewal(deps: Deps, request: Request, signal: AbortSignal): Promise<boolean> {
+  const { catalog, staging } = deps;
   const { isTrial, renewal, volume } = request;
   const { path, record } = volume;
   const own = renewalOf(record);
@@ -57,11 +58,16 @@ export async function followRenewal({ catalog, staging }: Deps, request: Request
   // A later service of the same name continues with the current data, and has no version to roll back to.
   if ((isRenewed || !isSameService) && (await exists(earlierPath))) await catalog.displace(earlierPath);
   const outcome = await readJsonFile<Outcome>(join(path, OUTCOME_FILE));
-  if (isRestored) await staging.exchange(relabeled(record, { renewal, origin: earlier.labels[ORIGIN_LABEL] }));
-  else if (isRenewed) {
+  const inPlace = kindOf(record) === "sized" ? await import("./btrfs/in-place/renew.ts") : undefined;
+  if (isRestored) {
+    const restored = relabeled(record, { renewal, origin: earlier.labels[ORIGIN_LABEL] });
+    await (inPlace === undefined ? staging.exchange(restored) : inPlace.restoreInPlace(deps, restored, signal));
+  } else if (isRenewed) {
     const empty = relabeled(record, { renewal, origin: undefined });
-    await createVolumeDir(empty, { path: earlierPath, temporary: catalog.temporary() });
-    await staging.exchange(empty);
+    if (inPlace === undefined) {
+      await createVolumeDir(empty, { path: earlierPath, temporary: catalog.temporary() });
+      await staging.exchange(empty);
+    } else await inPlace.renewInPlace(deps, empty, signal);
   } else await catalog.save(relabeled(record, { renewal, origin: record.labels[ORIGIN_LABEL] }));
   if (outcome !== undefined) await displaceSettled(catalog, catalog.find(record.name), outcome);
   return isRestored || isRenewed;
@@ -98,7 +104,8 @@ function belongsTo(record: VolumeRecord, { id, serviceId }: Renewal): boolean {
 async function checkExchangeable({ blocker, isShared, isTrial, volume: { path, record } }: Request): Promise<void> {
   const title = `volume ${record.name} cannot be renewed or restored`;
   const [outer, inner] = await Promise.all([lstat(path), lstat(join(path, DATA))]);
-  if (kindOf(record) !== "directory" || outer.dev !== inner.dev || !inner.isDirectory())
+  const isPlain = kindOf(record) === "directory" && outer.dev === inner.dev && inner.isDirectory();
+  if (!isPlain && kindOf(record) !== "sized")
     throw preconditionError(
       `${title}, because it is not a plain directory: to delete its data, run "tsswarm down" and "tsswarm volume rm --cluster ${record.name}"`,
     );

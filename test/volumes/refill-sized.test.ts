@@ -1,9 +1,11 @@
-// A kept anonymous volume with a size follows its image, also through a crash and on a replica.
+// A kept anonymous volume with a size follows its image and is renewed, also through a crash and on a replica.
 
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { settleRenewal } from "../../agent/volume/renew.ts";
+import type { Directory } from "../../agent/volume/sent/journal.ts";
 import { runImage } from "./support/image-volume.ts";
 import { SizedNode, signal } from "./support/sized.ts";
 
@@ -43,4 +45,34 @@ test("a failure before the record is saved leaves the old files, and a crash aft
   await node.crash();
   assert.equal(filesOf(node), "lib,page,v2");
   assert.equal(await runImage(t, node, { version: "v1" }), "v1");
+});
+
+test("a renewal starts from the image, a rollback undoes it, and the other data goes to the trash", async (t) => {
+  const [home, standby] = [await SizedNode.home(t), await SizedNode.start(t)];
+  home.isMember = true;
+  t.mock.method(home.volumes.gate, "pass", () => Promise.resolve());
+  const run = async (version: string, id: string, isDue: boolean): Promise<string> => {
+    await runImage(t, home, { version, renewal: { id, isDue, serviceId: "web" } });
+    await standby.pull(home);
+    return filesOf(home);
+  };
+  const trashed = (): readonly string[] =>
+    home.volumes.trash
+      .list()
+      .map(({ path }) => readdirSync(join(path, "_data")).sort().join())
+      .sort();
+  await run("v1", "", false);
+  home.write("old", "");
+  assert.equal(await run("v2", "1", true), "lib,page,v2");
+  home.write("failed", "");
+  assert.equal(await run("v1", "", false), "lib,old,page,v1");
+  assert.deepEqual(trashed(), ["failed,lib,page"]);
+  assert.equal(await run("v2", "", false), "lib,old,page,v2");
+  assert.equal(await run("v2", "2", true), "lib,page,v2");
+  const settle = ({ catalog }: Directory): Promise<void> =>
+    settleRenewal(catalog, catalog.find("data"), { id: "2", undo: false });
+  await home.volumes.withDirectory("data", settle, signal);
+  assert.deepEqual(trashed(), ["failed,lib,page", "lib,old,page"]);
+  await standby.activate(2);
+  assert.equal(filesOf(standby), "lib,page,v2");
 });

@@ -97,8 +97,8 @@ export async function trashTogether(
   return catalog.trash.add({ ...merged, parts }, { cause: "removed" });
 }
 
-/** Creates the volume in a temporary directory. */
-async function assemble(
+/** Creates the volume in a temporary directory, as a plain one. */
+export async function assemble(
   catalog: VolumeCatalog,
   { createdAtMs, labels, name }: VolumeRecord,
   fill: (data: string) => Promise<void>,

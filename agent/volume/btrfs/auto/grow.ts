@@ -1,20 +1,15 @@
 // Changes the size and the limit of a volume that grows by itself.
 
 import { statfs } from "node:fs/promises";
-import { join } from "node:path";
-import type { ImageDirectory } from "../../../../native/index.ts";
 import { assert } from "../../../../proto/base/assert.ts";
 import { roomOnDisk } from "../../../../proto/base/disk-space.ts";
 import { hasReason } from "../../../../proto/base/errors.ts";
 import { retry } from "../../../../proto/base/retry.ts";
 import { leastSizeBytes } from "../../../../proto/model/volume/auto-size.ts";
-import { changedAtOf } from "../../../../proto/model/volume/directory.ts";
 import { withGrowthLimit } from "../../../../proto/model/volume/sized.ts";
 import { kindOf } from "../../backends.ts";
-import { isEmpty } from "../../content.ts";
 import { isSpare } from "../../copy-rules.ts";
-import { DATA, type VolumeRecord, copyOf } from "../../record.ts";
-import type { VolumeUse } from "../../request.ts";
+import { type VolumeRecord, copyOf } from "../../record.ts";
 import type { JobHandler, LockedVolume, StoredVolume } from "../../types.ts";
 import { growVolume } from "../growth.ts";
 import { roomOf } from "../history/room.ts";
@@ -22,7 +17,7 @@ import { spaceOf } from "../image.ts";
 import { borrowSomeRoom } from "../in-place/room.ts";
 import type { Pool } from "../pool.ts";
 import { type SizedVolumes, optionsOf } from "../sized-volumes.ts";
-import { imageDirectoryBytes, overLimit } from "./first-size.ts";
+import { overLimit } from "./first-size.ts";
 import { DISK_PERCENT_MAX, DISK_PERCENT_ROOMY, type Plan, type Usage, planGrowth } from "./plan.ts";
 
 /** The leader hands out a quota in portions, and sends the next one soon after a volume was created or has grown. */
@@ -62,23 +57,6 @@ export function growOnce(sized: SizedVolumes, pool: Pool, name: string, signal: 
     sized.deps.logger.info("grew a volume", { volume: name, sizeBytes: plan.toBytes });
   };
   return sized.deps.copies.locked(name, grow, signal);
-}
-
-/** An image's files and a seed's edits are copied under the volume's lock, when it cannot grow. The caller holds that. */
-export async function growForFiles(
-  sized: SizedVolumes,
-  { save, use, volume }: Pick<LockedVolume, "save"> & { readonly volume: StoredVolume; readonly use: VolumeUse },
-  signal: AbortSignal,
-): Promise<void> {
-  const { path, record } = volume;
-  const { change, image, seed } = use;
-  const sources: ImageDirectory[] = [];
-  if (image !== undefined && (await isEmpty(join(path, DATA)))) sources.push(image);
-  if (seed?.layers !== undefined && (change?.atMs ?? 0) > changedAtOf(record))
-    sources.push({ layers: seed.layers, path: seed.subpath });
-  let bytes = 0;
-  for (const source of sources) bytes += await imageDirectoryBytes(source, signal);
-  if (bytes > 0) await growByBytes(sized, { bytes, save, volume }, signal);
 }
 
 /** Makes room for that much more data, or throws ResourceExhausted. The caller holds the volume's lock. */

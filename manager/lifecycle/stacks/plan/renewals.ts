@@ -13,12 +13,10 @@ import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { homesOf, missedHomes } from "../rollout/global-renewal.ts";
 import { nodesFor } from "../rollout/service-progress.ts";
 import type { Draft } from "./draft.ts";
-import { failsOver } from "../../../../proto/model/volume/sized.ts";
 
 /** A service without such volumes is unchanged, so that its tasks keep running. */
 export function withRenewal({ deploymentId, real }: Draft, spec: NormalizedServiceSpec): NormalizedServiceSpec {
   if (renewablePaths(real, spec).length === 0) return spec;
-  checkPlain(real, spec);
   // Only a task that the deployment starts renews a volume. An autoscaled service gets one for every new version.
   const isStopped = replicasOf(spec) === 0 && spec.autoscale === undefined;
   const nodes = isGlobal(spec) ? nodesFor(real, { spec }) : undefined;
@@ -33,18 +31,6 @@ export function withRenewal({ deploymentId, real }: Draft, spec: NormalizedServi
   if (missed !== undefined)
     throw reject(`on node ${nodeName(missed)}`, "make that node ready and active, or remove it");
   return { ...spec, task: { ...spec.task, volumeRenewal: deploymentId } };
-}
-
-/** A node exchanges only directories. */
-function checkPlain(view: ReadTx, { task }: NormalizedServiceSpec): void {
-  for (const mount of task.container.mounts.filter(followsImage)) {
-    const name = inFirstSlot(mount.source);
-    const copies = view.volumes.byName(name);
-    if (copies.some(({ disk }) => (disk?.capacityBytes ?? 0) > 0) || (copies.length > 0 && failsOver(mount)))
-      throw preconditionError(
-        `volume ${name} cannot be renewed with a size, which failover needs: to delete its data, run "tsswarm down" and "tsswarm volume rm --cluster ${name}"`,
-      );
-  }
 }
 
 /** What the user has to agree to: one line for each service. */

@@ -225,7 +225,7 @@ test("anonymous volumes that the leader names are protected, whether they appear
       [30_000],
     );
     const renewed = { ...file(ON), services: file(ON).services.map((each) => ({ ...each, renewsVolumes: true })) };
-    await assert.rejects(cluster.send(renewed), /cannot be renewed with a size/);
+    assert.match(await cluster.send(renewed, { dryRun: true }), /the data in .var.lib.mysql goes to the trash/);
     const [source] = cluster.mounts.map((mount) => mount.source);
     await cluster.deploy(file({}));
     assert.deepEqual(
