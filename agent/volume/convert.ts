@@ -57,7 +57,8 @@ async function convert({ clock, volumes }: ConvertDeps, run: JobRun, work: Conve
   const { path, record } = copies.find(job.volume);
   const { name } = record;
   checkNoStandalone(volumes, name);
-  const target = new StagedTarget(await volumes.sized(), work.stagedId, { ...record, options: work.options });
+  const template = { ...record, options: work.options, awaitsLimit: work.stack !== "" };
+  const target = new StagedTarget(await volumes.sized(), work.stagedId, template);
   const { pool, staged } = await target.open(signal);
   if (!(await pool.hasLive())) await createLive(pool, signal);
   await pool.mountData(signal);

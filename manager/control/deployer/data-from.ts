@@ -4,11 +4,12 @@ import type { DataFill } from "../../../proto/gen/data-fills.ts";
 import { isGranted, requireGrant } from "../../../proto/model/users/grants.ts";
 import { needsOfUser } from "../../../proto/model/users/needs.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { leastSizeBytes } from "../../../proto/model/volume/auto-size.ts";
 import { sizedOptions } from "../../../proto/model/volume/sized.ts";
 import type { FillLimits } from "../../lifecycle/stacks/fill/plan.ts";
 import { requestedSpecs } from "./quotas/specs.ts";
 import { demandsOf } from "../../lifecycle/users/quotas/volume-usage.ts";
-import { checkTotal } from "./quotas/volumes.ts";
+import { type DataBytes, checkTotal } from "./quotas/volumes.ts";
 import type { Review } from "./review.ts";
 import type { SpecChange } from "./service-change.ts";
 
@@ -26,7 +27,11 @@ export function fillLimitsOf(user: NormalizedUser, source: string): FillLimits {
 }
 
 /** Checks the planned copies against the user's current grants and quota. */
-export function checkFill(review: Review, { scrubs, stack, volumes }: DataFill, changes: readonly SpecChange[]): void {
+export function checkFill(
+  review: Review,
+  { scrubs, stack, volumes }: DataFill,
+  { changes, dataBytes }: { readonly changes: readonly SpecChange[]; readonly dataBytes: DataBytes },
+): void {
   const { user, view } = review;
   const isScrubbed = volumes.every(
     ({ from, isScratch }) => isScratch || scrubs.some(({ covered }) => covered.includes(from)),
@@ -39,10 +44,10 @@ export function checkFill(review: Review, { scrubs, stack, volumes }: DataFill, 
     if (options === undefined) return [];
     const demand = { ...options, name, nodeIds: [nodeId], count: 1 };
     if (options.growthLimitBytes === undefined) return demand;
-    // The node fits the copy to the data, of which only the size of its source is known.
-    const sourceBytes = Math.max(0, ...view.volumes.byName(from).map(({ disk }) => disk?.capacityBytes ?? 0));
-    if (sourceBytes === 0)
-      review.reject(`the user's volume size is limited, and ${from} has no size, so volume ${name} needs a stated one`);
+    // The node fits the copy to the data. That of a snapshot is not known, but fits into its volume.
+    const backedUpBytes = dataBytes.get(from);
+    const capacities = view.volumes.byName(from).map(({ disk }) => disk?.capacityBytes ?? 0);
+    const sourceBytes = backedUpBytes === undefined ? Math.max(0, ...capacities) : leastSizeBytes(backedUpBytes);
     return { ...demand, capacityBytes: Math.max(options.capacityBytes, sourceBytes) };
   });
   const demands = [...copies, ...requestedSpecs(changes).flatMap((spec) => demandsOf(view, spec))];

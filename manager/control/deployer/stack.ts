@@ -29,6 +29,7 @@ import { confine } from "./confine.ts";
 import { newestBackupFinder } from "../../features/volume-backups/choose.ts";
 import { checkFill, fillLimitsOf } from "./data-from.ts";
 import { admitSchedules } from "./quotas/backups.ts";
+import { measurePlainVolumes } from "./quotas/plain-sizes.ts";
 import { checkQuotas } from "./quotas/check.ts";
 import { Review } from "./review.ts";
 import { type SpecChange, changeOfService, isReduction } from "./service-change.ts";
@@ -67,6 +68,7 @@ export async function* deployOwnStack(
     services.map(({ spec }) => spec),
     context.signal,
   );
+  const hasQuota = review.user.spec.limits.volumeBytes !== undefined;
   const admitStack = (now: ReadTx, draft: Draft): void => {
     checkPlan(new Review(now, user), draft, deps.clock.now());
     checkSchedules?.(now);
@@ -75,6 +77,7 @@ export async function* deployOwnStack(
     {
       ...deps,
       admitStack,
+      measureData: hasQuota ? (draft) => measurePlainVolumes(deps, draft, context.signal) : undefined,
       fillLimits,
       newestBackup: newestBackupFinder(deps),
       needsUserns: (change) => review.user.spec.limits.requireUserns && !isReduction(change),
@@ -146,8 +149,8 @@ function checkPlan(review: Review, draft: Draft, nowMs: number): void {
       checkFile(review, { noun, before: view[`${noun}s`].get(step.objectId), after }, draft.view);
     }
   }
-  checkQuotas(review, changes);
-  if (draft.fill !== undefined) checkFill(review, draft.fill, changes);
+  checkQuotas(review, changes, draft.dataBytes);
+  if (draft.fill !== undefined) checkFill(review, draft.fill, { changes, dataBytes: draft.dataBytes });
   if (draft.obstacles === undefined) review.finish(`deploy stack ${draft.stack}`);
   else for (const obstacle of review.obstacles()) draft.obstacles.push(obstacle);
 }

@@ -9,7 +9,9 @@ import type { StoredVolume, VolumeTemplate } from "../../types.ts";
 import { IMAGE, imageBytes, spaceOf } from "../image.ts";
 import type { Pool } from "../pool.ts";
 import type { SizedVolumes } from "../sized-volumes.ts";
-import { withChosenSize } from "./first-size.ts";
+import { type Filling, withChosenSize } from "./first-size.ts";
+
+type Template = VolumeTemplate & Pick<Filling, "awaitsLimit">;
 
 interface Opened {
   readonly staged: StoredVolume;
@@ -19,11 +21,11 @@ interface Opened {
 export class StagedTarget {
   readonly #sized: SizedVolumes;
   readonly #id: string;
-  readonly #template: VolumeTemplate;
+  readonly #template: Template;
   readonly #grows: boolean;
   #pool: Pool | undefined;
 
-  constructor(sized: SizedVolumes, stagedId: string, template: VolumeTemplate) {
+  constructor(sized: SizedVolumes, stagedId: string, template: Template) {
     this.#sized = sized;
     this.#id = stagedId;
     this.#template = template;

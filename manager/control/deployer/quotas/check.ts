@@ -5,11 +5,11 @@ import type { Review } from "../review.ts";
 import type { SpecChange } from "../service-change.ts";
 import { checkStoredSize } from "../stored-size.ts";
 import { checkBackupQuota } from "./backups.ts";
-import { checkVolumeQuota } from "./volumes.ts";
+import { type DataBytes, checkVolumeQuota } from "./volumes.ts";
 
-export function checkQuotas(review: Review, changes: readonly SpecChange[]): void {
+export function checkQuotas(review: Review, changes: readonly SpecChange[], dataBytes: DataBytes = new Map()): void {
   checkTotals(review, changes);
   checkStoredSize(review, changes);
-  checkVolumeQuota(review, changes);
+  checkVolumeQuota(review, changes, dataBytes);
   checkBackupQuota(review, changes);
 }

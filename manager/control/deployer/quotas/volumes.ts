@@ -3,9 +3,11 @@
 import { equalValues } from "../../../../proto/base/equal.ts";
 import { printBytes } from "../../../../proto/base/units.ts";
 import { type Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
+import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { isWithin, templateFieldsOf } from "../../../../proto/model/task/template.ts";
 import { isGranted } from "../../../../proto/model/users/grants.ts";
+import { leastSizeBytes } from "../../../../proto/model/volume/auto-size.ts";
 import {
   CAPACITY_BYTES_MIN,
   growsAutomatically,
@@ -21,32 +23,43 @@ import type { SpecChange } from "../service-change.ts";
 import { requestedSpecs } from "./specs.ts";
 import { volumeTotal } from "../../../lifecycle/users/quotas/total.ts";
 import { trashBytes } from "../../../lifecycle/users/quotas/trash.ts";
-import { type Demand, demandsOf, ownCopies } from "../../../lifecycle/users/quotas/volume-usage.ts";
+import { type Demand, demandsOf, ownCopies, unconvertedCopies } from "../../../lifecycle/users/quotas/volume-usage.ts";
 
-export function checkVolumeQuota(review: Review, changes: readonly SpecChange[]): void {
+/** How much data volumes have, by name. Only a stack's deploy knows any. */
+export type DataBytes = ReadonlyMap<string, number>;
+
+export function checkVolumeQuota(review: Review, changes: readonly SpecChange[], dataBytes: DataBytes): void {
   if (review.user.spec.limits.volumeBytes === undefined || changes.length === 0) return;
   const plain = plainVolumes(review);
+  const demands = requestedSpecs(changes).flatMap((spec) => demandsOf(review.view, spec));
   for (const { after, before } of changes) {
     if (after === undefined) continue;
+    const reject = (name: string, problem: string): void =>
+      review.about(`service ${after.name}`, () =>
+        review.reject(`the user's volume size is limited, so volume ${name} ${problem}`),
+      );
     for (const mount of after.task.container.mounts) {
       const { source, type, volumeOptions } = mount;
       if (type !== Mount_Type.VOLUME || source === "") continue;
       if (earlierVolumeMounts(mount, before).some((had) => equalValues(had.volumeOptions, volumeOptions))) continue;
       const mayBePlain = plain.has(source) || isGranted(review.user, { kind: "volume", value: source });
-      const problem =
-        plain.has(source) && growsAutomatically(mount)
-          ? "needs a stated size for its conversion, such as size=10G; it can become size=auto afterwards"
-          : whyUncountable(after, mount, mayBePlain);
-      if (problem !== undefined)
-        review.about(`service ${after.name}`, () =>
-          review.reject(`the user's volume size is limited, so volume ${source} ${problem}`),
-        );
+      const problem = whyUncountable(after, mount, mayBePlain);
+      if (problem !== undefined) reject(source, problem);
+      for (const demand of growsAutomatically(mount) ? demandsOf(review.view, withMounts(after, [mount])) : []) {
+        const { name } = demand;
+        if (!plain.has(name) || unconvertedCopies(review.view, name).length === 0) continue;
+        const bytes = dataBytes.get(name);
+        // The node gives a deployer's volume the least size for its data.
+        if (bytes !== undefined) demands.push({ ...demand, capacityBytes: leastSizeBytes(bytes) });
+        else
+          reject(
+            name,
+            "must be measured for its conversion: deploy its stack while its node responds, or state a size, such as size=10G",
+          );
+      }
     }
   }
-  checkTotal(
-    review,
-    requestedSpecs(changes).flatMap((spec) => demandsOf(review.view, spec)),
-  );
+  checkTotal(review, demands);
 }
 
 /**

@@ -3,6 +3,7 @@
 import type { Clock } from "../../../../proto/base/clock.ts";
 import { invalid, notFound, preconditionError } from "../../../../proto/base/errors.ts";
 import { shortList } from "../../../../proto/base/text.ts";
+import type { ListedBackup } from "../../../../proto/gen/backup-control.ts";
 import {
   SkippedVolume_Cause as Cause,
   DataFill,
@@ -68,8 +69,10 @@ export async function planFill(deps: FillDeps, draft: Draft, request: FillReques
   if (paired.pairs.length > 0 && !paired.pairs.some(isAllowed)) fillLimits?.requireWaiver();
   checkCount(paired.pairs);
   const now = clock.now();
-  const sourceOf = (volume: string, isAnonymous = false): ReturnType<typeof chooseSource> =>
-    chooseSource(real, { stack, volume, now, isAnonymous, newestBackup }, signal);
+  const sourceOf = (volume: string, isAnonymous = false): ReturnType<typeof chooseSource> => {
+    const onBackup = ({ sizeBytes }: ListedBackup): void => void draft.dataBytes.set(volume, sizeBytes);
+    return chooseSource(real, { stack, volume, now, isAnonymous, newestBackup, onBackup }, signal);
+  };
   const copies: Copying[] = [];
   for (const pair of paired.pairs) {
     if (pair.hasData && !refreshes) skip(pair, Cause.HAS_DATA);

@@ -28,6 +28,8 @@ interface SourceRequest extends Readonly<Record<"stack" | "volume", string>> {
   /** An image declared the volume, so the user may not know of it, and a missing backup is no error. */
   readonly isAnonymous: boolean;
   readonly newestBackup: NewestBackup | undefined;
+  /** Called if a backup is chosen. */
+  readonly onBackup: (backup: ListedBackup) => void;
 }
 
 /** Returns undefined for a volume that has never been created, or is anonymous and has no backup. Throws FailedPrecondition, naming the fix. */
@@ -47,6 +49,7 @@ export async function chooseSource(
   const backup = await newestBackup({ stack, volume }, signal);
   if (backup !== undefined) {
     const { createdAtMs: atMs, destination, id } = backup;
+    request.onBackup(backup);
     return FillSource.create({ kind: Kind.BACKUP, atMs, destination, id });
   }
   if (home === undefined || request.isAnonymous) return undefined;

@@ -68,6 +68,8 @@ export class Draft {
   /** Its volumes get another stack's data, which its migrations have not seen. */
   readonly refreshesData: boolean;
   fill: DataFill | undefined;
+  /** For quotas: how much data the volumes have that the deploy converts, or fills from a backup. */
+  readonly dataBytes: Map<string, number> = new Map();
   readonly steps: DraftStep[] = [];
   readonly warnings: WarningText[] = [];
   /** Undefined if the first error ends the plan. */

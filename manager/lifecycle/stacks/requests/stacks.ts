@@ -85,6 +85,8 @@ export interface StackDeps extends ServiceDeps, NodeQueryDeps, FillDeps {
    * Throws if the caller may not carry out the plan. Except in a dry run, it runs in the transaction that stores it.
    */
   readonly admitStack?: (view: ReadTx, draft: Draft) => void;
+  /** Fills in `Draft.dataBytes`, which `admitStack` reads. */
+  readonly measureData?: ((draft: Draft) => Promise<void>) | undefined;
   readonly needsUserns?: NeedsUserns;
   readonly reports: NodeReports;
 }
@@ -163,6 +165,7 @@ export async function* deployStack(
     // A deployer may use no volume plugin, and should get that error from `admitStack` instead of one about a missing
     // driver.
     if (deps.admitStack === undefined) await checkVolumeDrivers(deps, draft, context.signal);
+    await deps.measureData?.(draft);
     draft.warnings.push(...sharedNodeNotes(draft, { isDryRun: dryRun }));
     if (options.dataFrom === undefined && specs.every(({ failover }) => failover === undefined)) return;
     // A deployer's plan is checked first, because the next steps tell which volumes exist.

@@ -12,6 +12,8 @@ import { mountSourceForSlot } from "../../../../proto/model/volume/storage.ts";
 import { stackCopies } from "../../stacks/volumes.ts";
 import { liveServiceNamed } from "../../../persistence/store/lookups.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
+import { isPlain } from "../../../mechanisms/volumes/conversion/jobs.ts";
+import { isHome } from "../../../mechanisms/volumes/copies.ts";
 import { ANY_SLOT, joiningSlot } from "../../../mechanisms/volumes/names.ts";
 import { affectsPlacement } from "../../../mechanisms/volumes/uses.ts";
 import { type QuotaScope, peakTasks, slotCount } from "./scope.ts";
@@ -61,6 +63,13 @@ function firstOptionsOf(mount: Mount): SizedOptions | undefined {
   if (options?.growthLimitBytes === undefined) return options;
   const seededBytes = Math.min(options.growthLimitBytes, leastSizeBytes(mount.volumeSeed?.files?.sizeBytes ?? 0));
   return { ...options, capacityBytes: Math.max(options.capacityBytes, seededBytes) };
+}
+
+/** The plain copies whose data a conversion would have to hold. */
+export function unconvertedCopies(view: ReadTx, name: string): readonly NormalizedVolumeCopy[] {
+  const copies = view.volumes.byName(name).filter((copy) => !copy.stale);
+  const homes = copies.filter(isHome);
+  return (homes.length > 0 ? homes : copies).filter(isPlain);
 }
 
 /** Includes the restores in progress. */

@@ -258,6 +258,17 @@ test("a deployer needs the grant, and gets only what a scrub covers unless it is
   await assert.rejects(plan(deployer(["data-from=prod"])), /without the grant unscrubbed-data-from=prod/);
 });
 
+test("a deployer's quota counts the backup that fills a volume with an automatic size", async (t) => {
+  const { cluster, deployer, send } = await open(t, { web: [{ files: {} }] });
+  cluster.addBackup({ volume: "prod_files", stack: "prod", sizeBytes: 2 ** 30 });
+  const plan = (gib: number) => {
+    const user = deployer(["unscrubbed-data-from=prod"], { limits: { volumeBytes: gib * 2 ** 30 } });
+    return send("pr", { web: [{ files: { volumeOptions: { size: "auto" } } }] }, { ...FROM, dryRun: true }, user);
+  };
+  await assert.rejects(plan(1), /would total 1.3\d* ?GiB/);
+  assert.equal((await plan(2)).fill?.volumes.length, 1);
+});
+
 test("an older leader never gets the request, and an older node never gets a copy", async (t) => {
   assert.equal(newestFeatureOf("deployStack", [{ options: FROM }])?.what, "--data-from");
   const { send, setVersion } = await open(t, { db: [{ data: SIZED }, { constraints: ["node.id==a"] }] });

@@ -2,14 +2,17 @@
 // what is rejected, and turning it off.
 
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { createControl } from "../../../../../manager/control/create-control.ts";
+import { mock, test } from "node:test";
+import { type ControlDeps, createControl } from "../../../../../manager/control/create-control.ts";
+import { deployerControl } from "../../../../../manager/control/deployer/control.ts";
 import { protectionOf } from "../../../../../manager/lifecycle/stacks/failover/status.ts";
 import { findDeployment } from "../../../../../manager/lifecycle/stacks/requests/watch.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
 import { VolumeSupport } from "../../../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../../../proto/gen/specs.ts";
 import type { DeployOptions, StackSpec } from "../../../../../proto/gen/stacks.ts";
+import { User, UserRole } from "../../../../../proto/gen/users.ts";
+import { normalizeUser } from "../../../../../proto/model/users/user.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
 import { DeploymentState, hasEnded } from "../../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
@@ -40,7 +43,7 @@ function fileOf(services: Readonly<Record<string, object>>, more: object = ON, i
 }
 
 class Shop extends EpochCluster {
-  readonly control = createControl({
+  readonly deps: ControlDeps = {
     ...leaderDefaults(this.termState),
     store: this.store,
     clock: new ManualClock(this.nowMs),
@@ -56,7 +59,8 @@ class Shop extends EpochCluster {
         return ReadableStream.from([{ frame: { $case: "volumes", value: { volumes } } }]);
       },
     },
-  });
+  };
+  readonly control = createControl(this.deps);
 
   constructor(managers = ["a", "b", "c"]) {
     super();
@@ -80,6 +84,13 @@ class Shop extends EpochCluster {
   /** Returns the notes. */
   async send(stack: StackSpec, options: Partial<DeployOptions> = {}): Promise<string> {
     return (await collectPages(this.control.deployStack(stackMessages(stack, options), LOCAL))).warnings.join("\n");
+  }
+
+  sendAsDeployer(stack: StackSpec, more: object): Promise<unknown> {
+    const spec = { name: "ci", role: UserRole.DEPLOYER, stacks: ["shop"], allow: ["image=*"], ...more };
+    const user = normalizeUser(User.fromPartial({ id: "u1", spec }));
+    this.commit((tx) => (tx.users.get("u1") ? tx.users.update(user) : tx.users.create(user)));
+    return collectPages(deployerControl(this.deps, user, []).deployStack(stackMessages(stack, {}), LOCAL));
   }
 
   until(isReached: () => boolean): void {
@@ -360,4 +371,22 @@ test("a conversion that fails after the move leaves the services running on the 
   cluster.broken.set("b", "no space left");
   assert.match(cluster.finish(DeploymentState.ROLLED_BACK), /could not be converted/);
   assert.deepEqual([cluster.live.length, cluster.nodes, cluster.mounts.some(failsOver)], [3, ["b"], false]);
+});
+
+test("a deployer's quota counts the data that the setting converts", async () => {
+  const cluster = await apart();
+  const send = (gib: number) =>
+    cluster.sendAsDeployer(fileOf({ db: DB, web: WEB }), { limits: { volumeBytes: gib * 2 ** 30 } });
+  await assert.rejects(send(3), /would total 3.1\d* ?GiB, and the limit is 3 ?GiB/);
+  const silent = mock.method(cluster.deps.streams, "connect", () => ReadableStream.from([]));
+  await assert.rejects(send(4), /volume shop_data must be measured/);
+  silent.mock.restore();
+  for (const _ of [1, 2]) {
+    await send(4);
+    cluster.finish();
+    assert.deepEqual(
+      cluster.homes.map(({ protection }) => protection?.maxLossMs),
+      [30_000, 30_000],
+    );
+  }
 });
