@@ -10,12 +10,13 @@ import type { NormalizedNode, NormalizedServiceSpec, NormalizedVolumeCopy } from
 import { meetsPlacement } from "../../../../proto/model/service/placement.ts";
 import { volumesText } from "../../../../proto/model/volume/move.ts";
 import { FAILOVER_SETTING } from "../../../../proto/model/volume/stack-failover.ts";
-import type { ReadTx } from "../../../persistence/store/tx.ts";
 import type { NodeQueryDeps } from "../../../mechanisms/calls/query-nodes.ts";
 import { hasBtrfs } from "../../../mechanisms/placement/filters.ts";
+import { copyOn } from "../../../mechanisms/volumes/copies.ts";
 import { checkMove } from "../../../mechanisms/volumes/moves/check.ts";
 import { type MoveGroup, groupsOn } from "../../../mechanisms/volumes/moves/group.ts";
 import { type ServiceSlot, needsTask } from "../../../mechanisms/volumes/placement/slots.ts";
+import { belongsTo } from "../../services/ownership/stack-members.ts";
 import type { Draft } from "../plan/draft.ts";
 import { groupsOf, hasFailover, homesOf, namesOf, whyFull } from "../plan/groups.ts";
 import { costNotes, measure } from "./cost.ts";
@@ -39,11 +40,12 @@ export async function planFailover(
   draft: Draft,
   { isDryRun, isShown, replacesData, signal }: PlanOptions,
 ): Promise<readonly GatheringMove[]> {
-  const { real, view, warnings } = draft;
+  const { real, stack, view, warnings } = draft;
   const groups = draft.rejected.size > 0 ? [] : groupsOf(draft).filter(hasFailover);
-  const isNew = groups.flat().some(({ service }) => real.services.get(service.id)?.spec.failover === undefined);
+  const slots = groups.flat().filter(({ service }) => belongsTo(service.spec, stack));
+  const isNew = slots.some(({ service }) => real.services.get(service.id)?.spec.failover === undefined);
   const homes = groups.flatMap((group) => homesOf(view, group));
-  const showsCost = isShown && groups.length > 0 && (isDryRun || isNew || hasNewVolumes(draft, groups));
+  const showsCost = isShown && groups.length > 0 && (isDryRun || isNew || hasNewVolumes(draft, slots));
   const isApart = groups.some((group) => new Set(homesOf(view, group).map(({ nodeId }) => nodeId)).size > 1);
   const sizes =
     isShown && (showsCost || isApart) ? await measure(deps, { view, homes }, signal) : new Map<string, number>();
@@ -52,7 +54,7 @@ export async function planFailover(
     const own = homesOf(view, group);
     if (own.every(({ nodeId }) => nodeId === own[0]?.nodeId)) return [];
     if (replacesData) reject(group, "their volumes are on different nodes: first deploy without replacing data");
-    const { parts, target } = gathering(real, { group, homes: own, nodes, sizes });
+    const { parts, target } = gathering(draft, { group, homes: own, nodes, sizes });
     return parts.map(({ source, volumes }) => {
       const text = `${volumesText(volumes)} will move from ${nodeName(source)} to ${nodeName(target)}`;
       warnings.push(
@@ -61,12 +63,12 @@ export async function planFailover(
       return { volume: volumes[0] ?? "", fromNodeId: source.id, toNodeId: target.id, moveId: "" };
     });
   });
-  if (showsCost) warnings.push(...costNotes(view, groups.flat(), sizes));
+  if (showsCost) warnings.push(...costNotes(view, slots, sizes));
   return moves;
 }
 
-function hasNewVolumes({ real }: Draft, groups: readonly (readonly ServiceSlot[])[]): boolean {
-  return groups.flat().some(({ service: { id, spec } }) => {
+function hasNewVolumes({ real }: Draft, slots: readonly ServiceSlot[]): boolean {
+  return slots.some(({ service: { id, spec } }) => {
     const had = real.services.get(id)?.spec.task.container.mounts ?? [];
     return spec.task.container.mounts.some(
       (mount) => failsOver(mount) && !had.some((each) => each.source === mount.source),
@@ -107,11 +109,15 @@ interface Apart {
 
 /** Prefers the node that leaves the least to copy. The moves run before the services change, under their old rules. */
 function gathering(
-  real: ReadTx,
+  { real, stack }: Draft,
   { group, homes, nodes, sizes }: Apart,
 ): { readonly target: NormalizedNode; readonly parts: readonly MoveGroup[] } {
   const bytesOn = ({ id }: NormalizedNode): number =>
     homes.reduce((sum, copy) => sum + (copy.nodeId === id ? 1 + (sizes.get(copy.id) ?? 0) : 0), 0);
+  const mounts = group.flatMap(({ service: { spec } }) => (belongsTo(spec, stack) ? spec.task.container.mounts : []));
+  // The stack may have declared a volume that was created without it.
+  const isForeign = ({ name, stack: owner = stack }: NormalizedVolumeCopy): boolean =>
+    owner !== stack && (owner !== "" || !mounts.some((mount) => mount.source === name && failsOver(mount)));
   const reasons = new Set<string>();
   for (const target of nodes.toSorted((a, b) => bytesOn(b) - bytesOn(a) || (a.id < b.id ? -1 : 1))) {
     try {
@@ -121,6 +127,11 @@ function gathering(
         const source = real.nodes.get(nodeId);
         if (source === undefined) throw preconditionError(`volume ${name} is on ${hostname}, which was removed`);
         const part = groupsOn(real, source)([name]);
+        const foreign = part.volumes.map((each) => copyOn(real, source, each)).find(isForeign);
+        if (foreign !== undefined)
+          throw preconditionError(
+            `volume ${foreign.name} is not the stack's own, so only "tsswarm volume move" moves it`,
+          );
         checkMove(real, { group: part, name, target });
         parts.push(part);
       }

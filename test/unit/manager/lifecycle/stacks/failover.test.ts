@@ -390,3 +390,24 @@ test("a deployer's quota counts the data that the setting converts", async () =>
     );
   }
 });
+
+test("a deploy neither moves nor describes another stack's volume that it reads", async () => {
+  const cluster = new Shop();
+  const placed = (constraint: string): object => ({ deploy: { placement: { constraints: [constraint] } } });
+  const bank = (db: object): StackSpec => {
+    const file = { services: { db: { image: "db", ...DB, ...db } }, volumes: { data: {} }, ...ON };
+    return stackOf(projectOf(JSON.stringify(file), { isUp: true }), "bank").spec;
+  };
+  cluster.stacks.set("bank_data", "bank");
+  await cluster.deploy(fileOf({ db: { ...DB, ...on("b") } }, {}));
+  await cluster.deploy(fileOf({ db: DB }, {}));
+  for (const db of [placed("node.id!=b"), {}]) {
+    await cluster.send(bank(db));
+    cluster.until(() => hasEnded(findDeployment(cluster.view, { stack: "bank", requestId: "" })));
+    cluster.settle();
+  }
+  const more = { ...ON, volumes: { data: {}, theirs: { external: true, name: "bank_data" } } };
+  const plan = await cluster.send(fileOf({ db: { volumes: ["data:/data", "theirs:/in:ro"] } }, more), { dryRun: true });
+  assert.match(plan, /volume shop_data will move from host-b/);
+  assert.doesNotMatch(plan, /volume bank_data (takes|will move)/);
+});
