@@ -135,6 +135,7 @@ export const GROUP_FAILOVER: Feature = {
     "VolumeJob.work.expireLease",
     "VolumeJob.work.replicate.group",
     "VolumeJob.status.isBehind?",
+    "VolumeMove.holdsTasks?",
   ],
   otherwise: "refuse",
 };

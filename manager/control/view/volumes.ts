@@ -29,7 +29,7 @@ export const volumeMove: Mask<VolumeMove> = maskOf<VolumeMove>()(
   [
     ...(["id", "volumes", "services", "sourceNodeId", "sourceHostname", "targetNodeId", "targetHostname"] as const),
     ...(["phase", "phaseAtMs", "drain", "triedNodeIds", "startedAtMs", "stoppedAtMs", "committed"] as const),
-    ...(["epochs", "jobIds", "rounds", "retries", "author"] as const),
+    ...(["epochs", "jobIds", "rounds", "retries", "author", "holdsTasks"] as const),
   ],
   { meta, error: hiddenText, waiting: hiddenText, why: reasonMask },
 );

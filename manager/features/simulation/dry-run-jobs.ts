@@ -22,6 +22,9 @@ export function finishVolumeJobs(tx: WriteTx, isSilent?: (nodeId: string) => boo
     return false;
   const responds = (nodeId: string): boolean => isSilent?.(nodeId) !== true;
   const moves = tx.volumeMoves.all().filter((move) => responds(move.sourceNodeId) && responds(move.targetNodeId));
+  // No lease is armed here, so these would wait for their timeout.
+  const held = moves.filter(({ holdsTasks }) => holdsTasks === true);
+  for (const move of held) tx.volumeMoves.update({ ...move, holdsTasks: undefined });
   const ofMoves = new Set(moves.flatMap(({ jobIds }) => jobIds));
   const jobs = tx.volumeJobs
     .all()
@@ -43,7 +46,7 @@ export function finishVolumeJobs(tx: WriteTx, isSilent?: (nodeId: string) => boo
       { name: job.volume, removed: false, present: true, hasData: true, shared: false, disk },
     ]);
   }
-  return jobs.length > 0;
+  return jobs.length + held.length > 0;
 }
 
 function hasLeaseExpired(tx: WriteTx, job: VolumeJob): boolean {

@@ -26,7 +26,7 @@ import { narrowed, nodeIdsOf, onOneOf, towards } from "./links/preferences.ts";
 import { claimsRoom, withRoom } from "./links/room.ts";
 import { hasOneSlot } from "./placement/slots.ts";
 import { awaitedConversion } from "./conversion/requests.ts";
-import { moveAwaitedBy, waitingForMove } from "./moves/tasks.ts";
+import { moveAwaitedBy, moveHolding, waitingForMove } from "./moves/tasks.ts";
 import { cannotTake, nodesOf, obstacleFor, obstacleOf, waitsForVolumes } from "./obstacle.ts";
 import { awaitedData, firstChoices } from "./per-node.ts";
 import { choices } from "./remedies/options.ts";
@@ -69,6 +69,8 @@ export function volumeFilter(requested: Omit<FilterContext, "service">): VolumeF
   if (converting !== undefined) return nowhere({ reason: converting });
   const move = moveAwaitedBy(tx, service, task);
   if (isPlaceholder(task)) return only(({ node }) => node.id === move?.targetNodeId);
+  const holding = moveHolding(tx, task);
+  if (holding !== undefined) return nowhere({ reason: waitingForMove(holding) });
   // Until the move stops the tasks, they may still start on the source.
   if (move !== undefined && (isPausing(move) || obstacleFor(tx, service, task) !== undefined))
     return nowhere({ reason: waitingForMove(move) });

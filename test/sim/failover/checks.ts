@@ -62,7 +62,8 @@ export class FailoverChecks {
     if (home.nodeId !== this.homeId) this.#failover = undefined;
     const times = view.volumes.byName(VOLUME).flatMap(({ lostWrites }) => lostWrites?.failedOverAtMs ?? []);
     const epoch = epochOf(home);
-    if (epoch > this.epoch && awaitsPromotion(home)) {
+    // The source of an undone move may have become a replica, but loses nothing.
+    if (epoch > this.epoch && awaitsPromotion(home) && home.undoneEpoch === undefined) {
       const kind = times.every((ms) => this.#failedOverAtMs.includes(ms)) ? "manual" : "automatic";
       const option = view.services.all()[0]?.spec.task.container.mounts[0]?.volumeOptions["failover-max-loss"];
       const maxLossMs = kind === "manual" ? Infinity : Number.parseInt(option ?? "0", 10) * 1_000;

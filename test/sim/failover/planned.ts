@@ -46,8 +46,12 @@ const MOVE_PHASES: Readonly<Record<string, Phase>> = {
   finishing: inMove(FINISHING),
   sealed,
   committed,
-  // The target has taken over, and has no standby yet.
-  starting: inMove(STARTING, (director) => !awaitsHome(director)),
+  // The target has no standby yet.
+  activated: inMove(STARTING, (director) => !awaitsHome(director)),
+  started: async (director, roles) => {
+    await committed(director, roles);
+    await director.expect("the target runs the task", PHASE_MS_MAX, () => roles.target.hasWriter);
+  },
 };
 
 /** Cancels the move in a phase, and waits until the leader has given the source its new epoch. */
@@ -92,7 +96,9 @@ function scenario(operation: Operation, phases: Readonly<Record<string, Phase>>)
   return {
     play: async (director) => {
       for (const [name, phase] of Object.entries(phases))
-        for (const victim of victims) await playRound(director, { operation, name, phase, victim });
+        // Once its task has started, only the target matters to the service.
+        for (const victim of name === "started" ? (["target"] as const) : victims)
+          await playRound(director, { operation, name, phase, victim });
     },
   };
 }
@@ -127,15 +133,13 @@ async function playRound(director: Director, { name, operation, phase, victim }:
   await phase(director, roles);
   const lost = roles[victim];
   lost.powerOff();
-  // A new home is unprotected until it has a standby, so its service waits for the node.
-  if (name !== "starting" || lost !== roles.target)
-    await director.expect(`the service runs without the ${victim}, which was lost in "${name}"`, FAILOVER_MS, () => {
-      const view = viewOf(director);
-      if (view === undefined || !isDown(view.nodes.get(lost.id)) || view.volumeMoves.all().some(isMoveActive))
-        return false;
-      const current = director.host(failovers.homeId);
-      return current.acceptsWrites && current.daemon?.stopping === undefined;
-    });
+  await director.expect(`the service runs without the ${victim}, which was lost in "${name}"`, FAILOVER_MS, () => {
+    const view = viewOf(director);
+    if (view === undefined || !isDown(view.nodes.get(lost.id)) || view.volumeMoves.all().some(isMoveActive))
+      return false;
+    const current = director.host(failovers.homeId);
+    return current.acceptsWrites && current.daemon?.stopping === undefined;
+  });
   await operation.end?.(director, roles);
   director.heal();
   await director.wait(5_000);

@@ -1,4 +1,4 @@
-// Takes back a move or a failover whose node has not activated all of its copies, so that it cannot finish later.
+// Takes back a move or a failover whose copies no task has used yet, so that it cannot finish later.
 
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../../../proto/model/restore.ts";
@@ -12,14 +12,21 @@ import { relativesOf } from "./blocked.ts";
 import { epochJobsOf } from "./jobs.ts";
 import { copyChangeOf } from "../operations/sources.ts";
 
-/** Whether an activation is still pending, and no task can have written to the copies that are already active. */
-export function canUndo(tx: ReadTx, copies: readonly NormalizedVolumeCopy[]): boolean {
+/**
+ * Whether tasks have been kept off the copies, by a pending activation or else by a move (`isHeld`), and none can have
+ * written to those that are already active.
+ */
+export function canUndo(
+  tx: ReadTx,
+  copies: readonly NormalizedVolumeCopy[],
+  { isHeld = false }: { readonly isHeld?: boolean | undefined } = {},
+): boolean {
   const wasUsed = ({ activation, name, nodeId }: NormalizedVolumeCopy): boolean =>
     tx.tasks
       .byNode(nodeId)
       .filter((task) => !isTerminal(task.status.state) || task.endedAtMs >= (activation?.epoch ?? 0) * 1_000)
       .some((task) => !isPlaceholder(task) && mountsAny(task, [name]));
-  if (isUndoSuspended(tx, copies) || !copies.some(awaitsActivation)) return false;
+  if (isUndoSuspended(tx, copies) || !(isHeld || copies.some(awaitsActivation))) return false;
   return copies.every((copy) => awaitsActivation(copy) || !wasUsed(copy));
 }
 

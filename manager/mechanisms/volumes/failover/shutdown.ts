@@ -74,13 +74,14 @@ export function awaitsHandover(tx: ReadTx, node: NormalizedNode): boolean {
   );
 }
 
-/** A move returns to its source if the target fails to activate, and a volume that stays needs an armed lease. */
+/** A move returns to its source if the target fails before its tasks start, and a volume that stays needs an armed lease. */
 function isHandingOver(tx: ReadTx, node: NormalizedNode): boolean {
+  const mayReturn = (move: NormalizedVolumeMove): boolean => move.holdsTasks === true || isArriving(tx, move);
   const awaitsLease = (copy: NormalizedVolumeCopy): boolean =>
     awaitsActivation(copy) ? hasFailover(tx, copy.name) : awaitsProtection(copy);
   return (
     awaitsShutdownMove(tx, node) ||
-    tx.volumeMoves.bySource(node.id).some((move) => isArriving(tx, move) && movesFailoverVolume(tx, move)) ||
+    tx.volumeMoves.bySource(node.id).some((move) => mayReturn(move) && movesFailoverVolume(tx, move)) ||
     tx.volumes.byNode(node.id).some(awaitsLease)
   );
 }

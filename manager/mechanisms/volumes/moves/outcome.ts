@@ -12,11 +12,12 @@ import { copyId, copyOn } from "../copies.ts";
 import { activateCopy } from "../epochs/activate.ts";
 import { canUndo, isIntact, undoActivation } from "../epochs/undo.ts";
 import { stagedIdFor } from "./copy-jobs.ts";
+import { shouldHoldTasks } from "./protected-target.ts";
 
 const ERROR_LENGTH_MAX = 2_000;
 
 export function inPhase(move: NormalizedVolumeMove, phase: VolumeMove_Phase, now: UnixMs): NormalizedVolumeMove {
-  return { ...move, phase, phaseAtMs: now, waiting: "" };
+  return { ...move, phase, phaseAtMs: now, waiting: "", holdsTasks: undefined };
 }
 
 /** Makes the staged copies the homes. Invariant: all volumes of a move change their node in one transaction. */
@@ -25,6 +26,7 @@ export function commitMove(
   move: NormalizedVolumeMove,
   { now, source, target }: { readonly now: UnixMs; readonly source: NormalizedNode; readonly target: NormalizedNode },
 ): NormalizedVolumeMove {
+  const holdsTasks = shouldHoldTasks(tx, move) || undefined;
   for (const name of move.volumes) {
     const old = copyOn(tx, source, name);
     const stagedId = stagedIdFor(move, name);
@@ -36,7 +38,7 @@ export function commitMove(
       author: move.author,
     });
   }
-  return { ...inPhase(move, VolumeMove_Phase.STARTING, now), committed: true };
+  return { ...inPhase(move, VolumeMove_Phase.STARTING, now), committed: true, holdsTasks };
 }
 
 /**
@@ -80,5 +82,5 @@ function undoableCopies(
       : [];
   });
   const copies = pairs.map(({ copy }) => copy);
-  return pairs.length === move.volumes.length && canUndo(tx, copies) ? pairs : [];
+  return pairs.length === move.volumes.length && canUndo(tx, copies, { isHeld: move.holdsTasks }) ? pairs : [];
 }

@@ -11,6 +11,7 @@ import { copyId, copyOn } from "../copies.ts";
 import { awaitRound, whyMixedUp, withNewRound } from "./copy-jobs.ts";
 import { type MoveGroup, groupsOn, servicesOf } from "./group.ts";
 import { commitMove, inPhase, isReversible } from "./outcome.ts";
+import { awaitProtection } from "./protected-target.ts";
 import { arrivalOf, indispensable, preparationError, stopLimitMs, unprepared } from "./readiness.ts";
 import { whyStuck } from "./source.ts";
 import { type MoveRun, type Step, failed, next, waitFor } from "./step.ts";
@@ -97,6 +98,8 @@ function stopping(tx: WriteTx, move: NormalizedVolumeMove, run: MoveRun): Step {
 
 function starting(tx: ReadTx, move: NormalizedVolumeMove, run: MoveRun): Step {
   const arrival = arrivalOf(tx, move);
+  const hasFailed = arrival !== undefined && "error" in arrival;
+  if (move.holdsTasks === true && !hasFailed) return awaitProtection(tx, move, run);
   if (arrival === undefined) return next(inPhase(move, COMPLETE, run.now));
   const step =
     "error" in arrival

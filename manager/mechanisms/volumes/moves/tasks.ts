@@ -33,6 +33,12 @@ export function moveAwaitedBy(
   });
 }
 
+/** Returns the committed move that keeps the task off its target. */
+export function moveHolding(tx: ReadTx, task: NormalizedTask): NormalizedVolumeMove | undefined {
+  if (tx.volumeMoves.count() === 0) return undefined;
+  return tx.volumeMoves.all().find(({ holdsTasks, volumes }) => holdsTasks === true && mountsAny(task, volumes));
+}
+
 export function waitingForMove({ sourceHostname, targetHostname, volumes }: NormalizedVolumeMove): string {
   const to = targetHostname === "" ? "" : ` to ${targetHostname}`;
   return `it is waiting for ${volumesText(volumes)} to move from ${sourceHostname}${to}`;

@@ -60,7 +60,8 @@ function described(
 function running(view: ReadTx, move: NormalizedVolumeMove, about: string | undefined): Running {
   const [name = ""] = move.volumes;
   const arrived = view.volumes.get(copyId({ name, nodeId: move.targetNodeId }));
-  const mayReturn = isBeforeCommit(move) || (arrived !== undefined && awaitsActivation(arrived));
+  const mayReturn =
+    isBeforeCommit(move) || move.holdsTasks === true || (arrived !== undefined && awaitsActivation(arrived));
   const fromRef = view.nodes.get(move.sourceNodeId)?.id ?? "";
   return {
     ...described(move, about),

@@ -3,6 +3,7 @@
 import { armLease, isLease } from "../../../../../../manager/mechanisms/volumes/failover/leases.ts";
 import { NodeRole } from "../../../../../../proto/gen/specs.ts";
 import { VolumeLeaseRequest } from "../../../../../../proto/gen/volume-jobs.ts";
+import { VERSION } from "../../../../../../proto/model/levels.ts";
 import { EpochCluster, replicated } from "../../../../../support/clusters/epoch-cluster.ts";
 import type { SpecOptions } from "../../../../../support/clusters/volume-cluster.ts";
 
@@ -28,4 +29,13 @@ export function arm(cluster: EpochCluster): EpochCluster {
 
 export function protectedCluster(options: SpecOptions = {}): EpochCluster {
   return arm(unarmedCluster(options));
+}
+
+/** Its nodes run this release, so its lease is short. */
+export function upgradedCluster(): EpochCluster {
+  const cluster = protectedCluster();
+  for (const id of ["a", "b", "c"])
+    cluster.changeNode(id, (node) => ({ ...node, description: { ...node.description, engineVersion: VERSION } }));
+  cluster.settle();
+  return arm(cluster);
 }

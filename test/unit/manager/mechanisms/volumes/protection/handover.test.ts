@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { cancelVolumeMove, startMove } from "../../../../../../manager/lifecycle/volumes/move.ts";
 import { isLease } from "../../../../../../manager/mechanisms/volumes/failover/leases.ts";
+import { NodeStatus_State } from "../../../../../../proto/gen/objects.ts";
 import { VolumeMove_Phase } from "../../../../../../proto/gen/volume-moves.ts";
 import { VolumeDisk_State } from "../../../../../../proto/gen/volumes.ts";
-import { VERSION } from "../../../../../../proto/model/levels.ts";
 import type { EpochCluster } from "../../../../../support/clusters/epoch-cluster.ts";
-import { arm, protectedCluster } from "./cluster.ts";
+import { arm, protectedCluster, upgradedCluster } from "./cluster.ts";
 
 const { COPYING, FINISHING, PREPARING, STARTING, STOPPING } = VolumeMove_Phase;
 
@@ -77,11 +77,8 @@ test("an old replica on the target does not displace the standby", () => {
 });
 
 test("a short lease outlasts the new epoch of a failed move", () => {
-  const cluster = protectedCluster();
-  for (const id of ["a", "b", "c"])
-    cluster.changeNode(id, (node) => ({ ...node, description: { ...node.description, engineVersion: VERSION } }));
-  cluster.settle();
-  const lease = arm(cluster).view.volumeJobs.all().find(isLease);
+  const cluster = upgradedCluster();
+  const lease = cluster.view.volumeJobs.all().find(isLease);
   assert.partialDeepStrictEqual(lease, { armed: true, work: { value: { isShort: true } } });
   const epoch = cluster.disks.get("a.data")?.epoch ?? assert.fail();
   movingTo("c", FINISHING, cluster).commit((tx) => cancelVolumeMove(tx, { name: "data", fromRef: "" }));
@@ -91,4 +88,62 @@ test("a short lease outlasts the new epoch of a failed move", () => {
     [cluster.view.volumeJobs.all().find(isLease), cluster.view.volumes.get("a.data")?.protection?.problem],
     [lease, ""],
   );
+});
+
+/** The target has activated the volume, and has not armed its lease. */
+function activatedOn(target: string, cluster = upgradedCluster()): EpochCluster {
+  movingTo(target, STARTING, cluster).settle();
+  assert.ok(cluster.states("data").includes(`${target}: active`));
+  return cluster;
+}
+
+const nodesOfTasks = (cluster: EpochCluster): readonly string[] => cluster.running("db").map(({ nodeId }) => nodeId);
+
+test("no task starts on the target before its lease is armed, and its loss until then undoes the move", () => {
+  for (const target of ["b", "c"]) {
+    const cluster = activatedOn(target);
+    assert.deepEqual(nodesOfTasks(cluster), []);
+    assert.equal(lose(cluster, target), "a");
+    assert.equal(cluster.view.volumeMoves.get("move")?.committed, false);
+    cluster.bringBack(target);
+    cluster.settle();
+    assert.deepEqual(
+      cluster.states("data").filter((state) => state.endsWith("active")),
+      ["a: active"],
+    );
+  }
+});
+
+test("the move is also undone if the target was the leader, however long its successor takes to mark it down", () => {
+  const cluster = activatedOn("b");
+  cluster.changeNode("b", (node) => ({ ...node, status: { ...node.status, state: NodeStatus_State.UNKNOWN } }));
+  cluster.settle(60_000);
+  assert.equal(lose(cluster, "b"), "a");
+});
+
+test("the tasks start when the lease is armed, after 15 s, or at once if no standby is in sight", () => {
+  const ends: readonly ((cluster: EpochCluster) => unknown)[] = [
+    arm,
+    (cluster) => cluster.settle(15_000),
+    (cluster) => cluster.lose("a"),
+  ];
+  for (const end of ends) {
+    const cluster = activatedOn("b");
+    end(cluster);
+    cluster.settle();
+    assert.deepEqual(nodesOfTasks(cluster), ["b"]);
+  }
+  const cluster = upgradedCluster();
+  cluster.lose("c");
+  cluster.changeNode("a", (node) => ({ ...node, description: { ...node.description, shuttingDown: true } }));
+  cluster.settle();
+  assert.deepEqual(nodesOfTasks(cluster), ["b"]);
+});
+
+test("a move that has started a task on its target is never undone", () => {
+  const cluster = activatedOn("b");
+  cluster.nowMs += 15_000;
+  while (cluster.view.tasks.byNode("b").length === 0) assert.ok(cluster.run());
+  assert.equal(lose(cluster, "b"), undefined);
+  assert.equal(cluster.view.volumeMoves.get("move")?.committed, true);
 });

@@ -7,7 +7,7 @@ import { ManagerStatus } from "../../../../../../proto/gen/objects.ts";
 import { VolumeMove_Phase } from "../../../../../../proto/gen/volume-moves.ts";
 import type { EpochCluster } from "../../../../../support/clusters/epoch-cluster.ts";
 import { RebootCluster } from "../../../../../support/clusters/reboot-cluster.ts";
-import { arm, protectedCluster, unarmedCluster } from "./cluster.ts";
+import { arm, protectedCluster, unarmedCluster, upgradedCluster } from "./cluster.ts";
 
 const { FINISHING, STARTING, STOPPING } = VolumeMove_Phase;
 const isHeld = ({ view }: EpochCluster, id: string) => awaitsHandover(view, view.nodes.get(id) ?? assert.fail(id));
@@ -32,6 +32,19 @@ test("the host is held until the target has activated the volume", () => {
   assert.ok(isHeld(cluster, "a"));
   cluster.settle();
   assert.deepEqual([isHeld(cluster, "a"), nodeOfTask(cluster)], [false, "b"]);
+});
+
+test("after an upgrade, it is held until the target is protected, and hands over again if that is lost", () => {
+  for (const isLost of [false, true]) {
+    const cluster = upgradedCluster();
+    shutDown(cluster, "a");
+    cluster.settle();
+    assert.deepEqual([isHeld(cluster, "a"), nodeOfTask(cluster)], [true, undefined]);
+    if (isLost) cluster.lose("b");
+    else arm(cluster);
+    cluster.settle();
+    assert.deepEqual([isHeld(cluster, "a"), nodeOfTask(cluster)], [false, isLost ? "c" : "b"]);
+  }
 });
 
 test("if the standby is lost before or during the handover, the volume moves to another node", () => {
