@@ -4,6 +4,7 @@
 import { EMPTY_HARD_STATE, type RaftId } from "raft-ts";
 import { draftStore, createGroup } from "../../manager/lifecycle/membership/initial-state.ts";
 import type { HostProbe } from "../../manager/mechanisms/dispatcher/liveness/host-watch.ts";
+import { ResponsiveHosts } from "../../manager/mechanisms/dispatcher/liveness/responsive-hosts.ts";
 import type { Source } from "../../manager/features/history/fetcher.ts";
 import { HistoryStore } from "../../manager/features/history/history-store.ts";
 import type { History } from "../../manager/features/history/types.ts";
@@ -50,6 +51,8 @@ export interface MachineWorld {
   readonly onWrite: (store: Store) => void;
   /** Returns the host probe for a manager's daemon. */
   readonly probeHost: (process: SimProcess) => HostProbe;
+  /** The managers probe the hosts as followers too. */
+  readonly remembersHosts?: boolean | undefined;
   readonly repositories?: ((clock: Clock) => Repositories) | undefined;
   readonly hooks: readonly ManagerHooks[];
 }
@@ -358,12 +361,17 @@ export class Machine {
     log.subscribe(() => changed.raise());
     const stallClock = new LeaderWatch({ clock, log, isServing: () => running.leading !== undefined });
     void stallClock.run(stop);
+    const probeHost = this.#world.probeHost(process);
+    const responsiveHosts =
+      this.#world.remembersHosts === true
+        ? new ResponsiveHosts({ store, clock, probe: probeHost, ownNodeId: this.name })
+        : undefined;
+    responsiveHosts?.run(stop).catch((error: unknown) => stop.aborted || this.#died(process, error));
     while (!stop.aborted) {
       const { role, term } = log.status();
       if (role === "leader") {
         this.#trace(`leads in term ${term}`);
         const probe = (): Promise<void> => Promise.resolve();
-        const probeHost = this.#world.probeHost(process);
         const leading = new LeaderServices({
           term,
           store,
@@ -376,6 +384,7 @@ export class Machine {
           strict: true,
           probe,
           probeHost,
+          responsiveHosts,
           repositories: this.#world.repositories?.(clock),
           acme: this.#world.hooks.find(({ acme }) => acme)?.acme?.(clock),
         });

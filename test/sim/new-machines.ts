@@ -43,6 +43,7 @@ export function newMachines(
     onWrite: writeChecker(cluster),
     repositories: cluster.workload.repositories,
     hooks: cluster.workload.managerHooks ?? [],
+    remembersHosts: cluster.workload.remembersHosts,
     probeHost:
       ({ clock }: SimProcess): HostProbe =>
       async (addr, { timeoutMs, signal }) => {

@@ -55,6 +55,8 @@ export interface Workload {
   readonly calmMs?: number;
   /** A fixed group size with few snapshots, for workloads that are not about replication. Defaults to a random size. */
   readonly managers?: number;
+  /** Followers probe the hosts, so a new leader finds a dead one in seconds. That costs events. */
+  readonly remembersHosts?: boolean;
   readonly managersHaveAgents?: boolean;
   /** The stored roles decide which machines are managers. */
   readonly storesRoles?: boolean;

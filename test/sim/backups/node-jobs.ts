@@ -16,6 +16,8 @@ import type { BackupWorld } from "./world.ts";
 const REPLICA_RETRY_MS = 5_000;
 
 export class NodeJobs {
+  /** No report is late, for scenarios that measure time. */
+  isPrompt = false;
   readonly copies: NodeCopies;
   /** Sees each new job, also on its peer. The job waits for the promise. */
   intercept: ((assigned: AssignedJob) => Promise<void>) | undefined;
@@ -84,11 +86,13 @@ export class NodeJobs {
 
   /** Reports the volumes, the jobs or nothing, because a real node's reports can be late and overtake each other. */
   async report({ handlers }: Dispatcher, sessionId: string, context: CallContext): Promise<void> {
-    if (this.#random.float() < 0.6) return;
-    if (this.#random.float() < 0.5) {
+    if (!this.isPrompt && this.#random.float() < 0.6) return;
+    const sendsVolumes = this.isPrompt || this.#random.float() < 0.5;
+    if (sendsVolumes) {
       const request = { sessionId, volumes: this.copies.reports(), complete: { after: "", through: "" } };
       if (this.#isNew("volumes", request)) await handlers.reportVolumes(request, context);
-    } else {
+    }
+    if (this.isPrompt || !sendsVolumes) {
       const request = {
         sessionId,
         reports: [...this.#statuses].map(([{ job }, status]) => ({ jobId: job.id, status })),

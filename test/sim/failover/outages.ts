@@ -1,5 +1,6 @@
 // What must happen to a protected volume in each kind of outage, planned stop and manual failover.
 
+import { VERSION } from "../../../proto/model/levels.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
 import { FAILOVER_MS, type Scenario } from "./director.ts";
 import { MANAGERS } from "./links.ts";
@@ -9,12 +10,14 @@ export const OUTAGES: Readonly<Record<string, Scenario>> = {
   "the home loses its power, and the next one does so together with the leader": {
     isGroup: true,
     play: async (director, { home, standby }) => {
+      for (const { jobs } of director.world.workers.values()) jobs.isPrompt = true;
+      const [aloneMs, withLeaderMs] = home.engineVersion === VERSION ? [15_000, 20_000] : [90_000, 90_000];
       home.powerOff();
-      await director.takesOver(standby, 90_000);
+      await director.takesOver(standby, aloneMs);
       await director.isProtected();
       standby.powerOff();
       director.leader().kill("lose");
-      await director.takesOver(director.host(director.world.failovers.armedStandbyId), 90_000);
+      await director.takesOver(director.host(director.world.failovers.armedStandbyId), withLeaderMs);
     },
   },
   "the quorum is lost": {

@@ -58,6 +58,7 @@ export function failoverWorkload(deps: WorkloadDeps): Workload {
   return {
     faults: { managers: false, agents: false, tasks: false },
     managers: 3,
+    remembersHosts: true,
     preparesAtOnce: true,
     hosts: world.hosts,
     volumeJobs: world.nodes,
