@@ -53,6 +53,7 @@ export const SLOW_UNIT_TESTS: FileList = {
   "backups/retention-properties.test.ts": "many random histories of backups",
   "placement/newest-copy.test.ts": "many random state restores",
   "volumes/remedies.test.ts": "runs every suggested command",
+  "protection/restores.test.ts": "deploys two releases for each case",
   "moves/properties.test.ts": "many random moves",
   "canary/properties.test.ts": "many random canaries",
   "dispatcher/mass-reconnect.test.ts": "connects a thousand nodes",

@@ -29,6 +29,16 @@ export function activeVolumeRestoreOf(tx: ReadTx, name: string): NormalizedVolum
   return tx.volumeRestores.byVolume(name).find(isRestoringVolume);
 }
 
+/** The restore that was given up while this copy's node installed it. It stays pending because that node is lost. */
+export function strandedRestoreOn(
+  tx: ReadTx,
+  { name, nodeId }: NormalizedVolumeCopy,
+): NormalizedVolumeRestore | undefined {
+  const restore = activeVolumeRestoreOf(tx, name);
+  const isGivenUp = restore?.phase === Phase.INSTALLING && restore.error !== "";
+  return isGivenUp && restore.nodeId === nodeId && isLost(tx, nodeId) ? restore : undefined;
+}
+
 export function jobOf(
   tx: ReadTx,
   { id }: VolumeRestore,

@@ -3,6 +3,7 @@
 // that a restored state does not know.
 
 import type { UnixMs } from "../../../../proto/base/clock.ts";
+import { VolumeRestore_Phase } from "../../../../proto/gen/backups.ts";
 import { VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
 import type { VolumeActivation } from "../../../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
@@ -78,7 +79,12 @@ function plan(
     ({ homeOf, id }) => replaces.some((each) => each.id === id) || homeOf.some((name) => services.includes(name)),
   );
   const known = [copy, ...others].map((each) => Math.max(epochOf(each), each.retirement?.epoch ?? 0));
-  const epoch = assigned?.epoch ?? Math.max(Math.max(...known) + 1, Math.floor(now / 1_000));
+  // A node may have installed a restore without reporting it.
+  const installing = tx.volumeRestores
+    .byVolume(copy.name)
+    .filter(({ phase }) => phase === VolumeRestore_Phase.INSTALLING);
+  const highest = Math.max(...known, ...installing.map((restore) => restore.epoch));
+  const epoch = assigned?.epoch ?? Math.max(highest + 1, Math.floor(now / 1_000));
   // The data decides the lineage: a staged copy continues what it replaces, and an existing one continues itself.
   const heirs = stagedId === "" ? [copy, ...previous] : [...(isRecoveryRestore(tx, stagedId) ? [] : previous), copy];
   const lineage = assigned?.lineage ?? heirs.map(lineageOf).find((each) => each !== "") ?? `${copy.nodeId}${epoch}`;

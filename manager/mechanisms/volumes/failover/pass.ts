@@ -51,6 +51,7 @@ export class FailoverPass implements Pass {
     if (kind === "volume") for (const name of [object.name, ...(object.protection?.group ?? [])]) this.#dirty.add(name);
     else if (kind === "volumeJob" && (isLease(object) || isExpireJob(object) || this.#watched.has(object.volume)))
       for (const name of leasedNames(object)) this.#dirty.add(name);
+    else if (kind === "volumeRestore" && this.#watched.has(object.volume)) this.#dirty.add(object.volume);
     else if (kind === "service") this.#hasNewService ||= object.spec.task.container.mounts.some(failsOver);
     const isShared = SHARED_KINDS.has(kind) || changesHomes(event);
     for (const [name, nodeIds] of this.#watched)

@@ -15,7 +15,7 @@ import { FAILOVER_OPTION } from "../../../../proto/model/volume/sized.ts";
 import type { Stalls } from "../../../operations/stall-clock.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { whyWritersUnknown } from "../epochs/conflicts.ts";
-import { isPausedByMove, leasedEpochOf } from "../moves/protected-source.ts";
+import { leasedEpochOf } from "../moves/protected-source.ts";
 import { copyChangeOf } from "../operations/sources.ts";
 import { desiredOptionsOf } from "../replicas/desired.ts";
 import type { DesiredJob } from "../replicas/desired-job.ts";
@@ -25,6 +25,7 @@ import type { FailoverGroup } from "./group.ts";
 import { leaseOf, notArmed } from "./leases.ts";
 import { standbyFor } from "./standby.ts";
 import { type GatedTx, supportsGroups } from "./support.ts";
+import { overriddenOn } from "./take-over.ts";
 
 const BEHIND = `its standby has fallen further behind than ${FAILOVER_OPTION} allows`;
 /** How long a short lease outlasts its standby's daemon. */
@@ -138,9 +139,7 @@ function stallOf(
 }
 
 function whyDelayed(tx: ReadTx, homes: readonly NormalizedVolumeCopy[]): string | undefined {
-  const changes = homes.flatMap(
-    (home) => copyChangeOf(tx, home.name, isPausedByMove(tx, home) ? ["move", "activation"] : ["move"]) ?? [],
-  );
+  const changes = homes.flatMap((home) => copyChangeOf(tx, home.name, ["move", ...overriddenOn(tx, home)]) ?? []);
   return whyWritersUnknown(tx) ?? changes[0]?.summary;
 }
 
