@@ -7,7 +7,7 @@ import { isMoveCause } from "../../../proto/model/service/move-plan.ts";
 import { isUpdateHeld } from "../../../proto/model/service/update-plan.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { hasMoveFailed, isMoveActive } from "../../../proto/model/volume/move.ts";
-import { mountsAny } from "../../../proto/model/volume/storage.ts";
+import { mountedBy, mountsAny } from "../../../proto/model/volume/storage.ts";
 import { restoresFor } from "../../persistence/store/lookups.ts";
 import type { ReadTx } from "../../persistence/store/tx.ts";
 import { arrivalsBefore } from "./arrivals.ts";
@@ -37,7 +37,12 @@ export function placementRequestOf(tx: ReadTx, task: NormalizedTask): PlacementR
     task,
     placement: isOwn ? task.spec.placement : service.spec.task.placement,
     returnsTo:
-      reservedOn ?? targetOf(tx, task) ?? sourceOf(tx, task) ?? homeAfterRestore(tx, task) ?? followedNodeOf(tx, task),
+      reservedOn ??
+      targetOf(tx, task) ??
+      sourceOf(tx, task) ??
+      homeAfterRestore(tx, task) ??
+      homeAfterFailover(tx, task) ??
+      followedNodeOf(tx, task),
     reservedOn,
     ...(reservedOn === undefined && task.ports.some(isBoundPort) && onLastNode(tx, task)),
     arrivals: arrivalsBefore(tx, task),
@@ -93,6 +98,19 @@ function homeAfterRestore(tx: ReadTx, task: NormalizedTask): string | undefined 
     .filter(({ phaseAtMs, stop }) => stop && tx.tasks.bySlot(task).some(({ meta }) => meta.createdAtMs <= phaseAtMs))
     .find(({ meta, phaseAtMs }) => mayReturn(tx, task, { fromMs: meta.createdAtMs, untilMs: phaseAtMs }));
   return restore && tx.volumes.byName(restore.volume).find(({ homeOf }) => homeOf.includes(task.serviceName))?.nodeId;
+}
+
+/** Returns the drained standby that has just taken over a volume of the task. */
+function homeAfterFailover(tx: ReadTx, task: NormalizedTask): string | undefined {
+  const leftNodeId = tx.tasks.get(task.replaces)?.nodeId;
+  return mountedBy(task)
+    .flatMap((name) => tx.volumes.byName(name))
+    .find(({ activation, homeOf, nodeId }) => {
+      if (activation?.awaitsLease !== true || homeOf.length === 0 || nodeId === leftNodeId) return false;
+      const atMs = activation.epoch * 1_000;
+      const isDrained = tx.nodes.get(nodeId)?.spec.availability === NodeSpec_Availability.DRAIN;
+      return isDrained && mayReturn(tx, task, { fromMs: atMs, untilMs: atMs });
+    })?.nodeId;
 }
 
 /** A follower that has stopped starts again beside a task that stays on a drained or paused node. */

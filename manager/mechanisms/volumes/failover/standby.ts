@@ -2,13 +2,14 @@
 
 import { compareText } from "../../../../proto/base/text.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
-import { NodeRole } from "../../../../proto/gen/specs.ts";
+import { NodeRole, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { isLowOnDisk } from "../../../../proto/model/node-health.ts";
 import { nodeName, zoneOf } from "../../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { APPLY_COMMAND, restoreHoldOf } from "../../../../proto/model/restore.ts";
 import { FAILOVER_MANAGERS_MIN } from "../../../../proto/model/volume/lease.ts";
 import { plainVolumeWarning } from "../../../../proto/model/volume/replica-health.ts";
+import { isForceDrained } from "../../placement/filters.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { hostOf } from "../copies.ts";
 import { whyBlocked } from "../epochs/blocked.ts";
@@ -42,7 +43,7 @@ export function standbyFor(tx: GatedTx, group: FailoverGroup): NormalizedNode | 
   const rank = (each: NormalizedNode): number => {
     const preference =
       each.id === lease?.nodeId ? 0 : (zoneOf(each) === zoneOf(node) ? 2 : 1) + (isLowOnDisk(each) ? 2 : 0);
-    return preference + (isTooFullToTakeOver(tx, homes, each) ? LAST_RANK : 0);
+    return preference + (isTooFullToTakeOver(tx, homes, each) || isDrained(each) ? LAST_RANK : 0);
   };
   const jobs = homes
     .flatMap(({ id }) => tx.volumeJobs.byOwner(id))
@@ -50,6 +51,7 @@ export function standbyFor(tx: GatedTx, group: FailoverGroup): NormalizedNode | 
   const results = [...new Set(jobs.map(({ nodeId }) => nodeId))]
     .flatMap((id) => tx.nodes.get(id) ?? [])
     .sort((a, b) => rank(a) - rank(b) || (a.id < b.id ? -1 : 1))
+    .map((each) => (each.id === lease?.nodeId ? ignoringDrain(each) : each))
     .map((each) => whyUnfit(tx, group, each) ?? (isReady ? whyNotTogether(tx, group, each) : undefined) ?? each);
   return (
     results.find((result) => typeof result !== "string") ??
@@ -57,6 +59,16 @@ export function standbyFor(tx: GatedTx, group: FailoverGroup): NormalizedNode | 
     copyChangeOf(tx, owner.name)?.summary ??
     "no other node has a replica: add a node that can run its service, or relax the service's constraints"
   );
+}
+
+/** A standby that is drained without force protects until another node can, because a failure cannot wait for that. */
+export function ignoringDrain(node: NormalizedNode): NormalizedNode {
+  if (!isDrained(node) || isForceDrained(node)) return node;
+  return { ...node, spec: { ...node.spec, availability: NodeSpec_Availability.ACTIVE } };
+}
+
+function isDrained({ spec }: NormalizedNode): boolean {
+  return spec.availability === NodeSpec_Availability.DRAIN;
 }
 
 export function whyTooFewManagers(tx: ReadTx): string | undefined {

@@ -12,6 +12,7 @@ import { promote, promotionWrites } from "../replicas/promote.ts";
 import { promotionsOn } from "../replicas/promotion.ts";
 import type { FailoverGroup } from "./group.ts";
 import { lostBy } from "./lost-writes.ts";
+import { ignoringDrain } from "./standby.ts";
 
 /** Does nothing until the standby has reported and any move has failed. Returns false if the transaction is full. */
 export function takeOver(tx: WriteTx, { homes }: FailoverGroup, protection: VolumeProtection): boolean {
@@ -20,7 +21,7 @@ export function takeOver(tx: WriteTx, { homes }: FailoverGroup, protection: Volu
     const overrides = overriddenOn(tx, home);
     return volumeBlocker(tx, { kind: "failover", volume: home.name, isAutomatic: true, overrides }) !== undefined;
   });
-  const promotions = standby === undefined || isBlocked ? "" : promotionsOn(tx, homes, standby);
+  const promotions = standby === undefined || isBlocked ? "" : promotionsOn(tx, homes, ignoringDrain(standby));
   if (typeof promotions === "string") return true;
   const restores = homes.flatMap((home) => strandedRestoreOn(tx, home) ?? []);
   const ended = restores.flatMap((restore) => [restore, ...tx.volumeJobs.byOwner(restore.id)]);

@@ -52,7 +52,11 @@ export function unprepared(
       const what = `${targetHostname} to fetch the image of ${taskName(placeholder)}${error === "" ? "" : `: ${error}`}`;
       return { what, changedAtMs: placeholder.meta.updatedAtMs };
     }
-    const busy = tasks.find(({ desiredState, nodeId }) => nodeId !== "" && desiredState === TaskState.RUNNING);
+    // After a failover, the old home's task stays until its successor has a node, and that waits for this move.
+    const busy = tasks.find(
+      ({ desiredState, nodeId }) =>
+        nodeId !== "" && desiredState === TaskState.RUNNING && !isDown(tx.nodes.get(nodeId)),
+    );
     if (busy === undefined) continue;
     const { spec, updateStatus } = member.service;
     const isStuck = isPaused(updateStatus) && !tasks.every(isServing);

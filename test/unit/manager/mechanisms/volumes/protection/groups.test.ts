@@ -7,7 +7,7 @@ import { isExpireJob } from "../../../../../../manager/mechanisms/volumes/failov
 import { isLease, leasedNames } from "../../../../../../manager/mechanisms/volumes/failover/leases.ts";
 import { cancelFailover } from "../../../../../../manager/mechanisms/volumes/replicas/cancel-failover.ts";
 import { startMove } from "../../../../../../manager/lifecycle/volumes/move.ts";
-import { NodeRole } from "../../../../../../proto/gen/specs.ts";
+import { NodeRole, NodeSpec_Availability } from "../../../../../../proto/gen/specs.ts";
 import { type VolumeJobStatus, VolumeJobStatus_State } from "../../../../../../proto/gen/volume-jobs.ts";
 import { VERSION } from "../../../../../../proto/model/levels.ts";
 import { volumeFailedOver, volumeUnprotected } from "../../../../../../proto/model/monitoring/failover-conditions.ts";
@@ -146,6 +146,39 @@ test("the lease outlasts a stall of the standby's daemon by a minute", () => {
   assert.deepEqual(problems(cluster), [""]);
   stall(60_000);
   assert.deepEqual(leases(cluster), []);
+});
+
+/** Drains the standby, whose replacement c runs no job until it is removed from `silent`. */
+function drainStandby(change: { readonly drainForce?: true; readonly drainMovesVolumes?: true } = {}): EpochCluster {
+  const cluster = shop();
+  cluster.silent.add("c");
+  const availability = NodeSpec_Availability.DRAIN;
+  cluster.changeNode("b", (node) => ({ ...node, spec: { ...node.spec, availability, ...change } }));
+  cluster.settle();
+  return cluster;
+}
+
+test("a drained standby protects until its replacement can, unless the drain is forced", () => {
+  const cluster = drainStandby();
+  assert.deepEqual([leases(cluster), problems(cluster)], [["data+uploads+wal b"], [""]]);
+  cluster.silent.delete("c");
+  cluster.settle();
+  assert.deepEqual(leases(cluster), ["data+uploads+wal c"]);
+  assert.deepEqual(leases(drainStandby({ drainForce: true })), []);
+});
+
+test("a drained standby takes over, and runs the tasks unless its drain moves the volumes on", () => {
+  for (const drainMovesVolumes of [undefined, true] as const) {
+    const cluster = drainStandby(drainMovesVolumes && { drainMovesVolumes });
+    const tasks = () => ["db", "web"].flatMap((id) => cluster.running(id).map(({ nodeId }) => nodeId)).join("");
+    loseHome(cluster);
+    letStandbyAnswer(cluster);
+    assert.equal(nodesOf(cluster), "b");
+    cluster.silent.delete("c");
+    cluster.settle();
+    arm(cluster);
+    assert.equal(tasks(), drainMovesVolumes ? "ccc" : "bbb");
+  }
 });
 
 test("a move and a shutdown take the whole group", () => {
