@@ -3,13 +3,16 @@
 
 import { isFixedPort } from "../../../../proto/model/network/port.ts";
 import { isDown } from "../../../../proto/model/node.ts";
-import type { NormalizedTask } from "../../../../proto/model/objects.ts";
+import type { NormalizedTask, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
+import { isJob } from "../../../../proto/model/service/mode.ts";
 import { TaskState, isTerminal } from "../../../../proto/model/task/state.ts";
 import type { Filter } from "../../placement/filters.ts";
 import { NodeLoad } from "../../placement/node-load.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
-import { ruleOf } from "../placement/rule.ts";
+import { linkedSlots } from "../links/group.ts";
+import { ruleOf, slotsOn } from "../placement/rule.ts";
 import { type ServiceSlot, needsTask, plannedTask, tasksOfSlot, whyNoRoom } from "../placement/slots.ts";
+import { nextTaskOf, usesOf } from "../uses.ts";
 import { leasedCopies } from "./leases.ts";
 
 export function failoverRoomFilter(tx: ReadTx, task: NormalizedTask): Filter | undefined {
@@ -18,12 +21,18 @@ export function failoverRoomFilter(tx: ReadTx, task: NormalizedTask): Filter | u
   if (!takesRoom || tx.volumes.count() === 0) return undefined;
   const displaced = (load: NodeLoad): readonly ServiceSlot[] => {
     const { node } = load;
-    const slots = arrivingOn(tx, node.id);
-    if (slots.length === 0 || !load.hasRoomFor(task) || slots.some(({ service }) => service.id === task.serviceId))
-      return [];
-    const planned = slots.map((slot) => plannedTask(slot, node.id));
-    const fitsBeside = (tasks: readonly NormalizedTask[]): boolean =>
-      whyNoRoom(tx, new NodeLoad(node, tasks), planned) === undefined;
+    const choices = arrivingOn(tx, node.id).filter(
+      (slots) => slots.length > 0 && slots.every(({ service }) => service.id !== task.serviceId),
+    );
+    if (choices.length === 0 || !load.hasRoomFor(task)) return [];
+    const fitBeside = (slots: readonly ServiceSlot[], tasks: readonly NormalizedTask[]): boolean =>
+      whyNoRoom(
+        tx,
+        new NodeLoad(node, tasks),
+        slots.map((slot) => plannedTask(slot, node.id)),
+      ) === undefined;
+    const kept = choices.find((slots) => fitBeside(slots, load.all()));
+    if (kept === undefined) return [];
     // The scheduler uses one filter for a group of tasks, and `task` may already be on the node. Without its ID, it
     // counts as one more task.
     const placed = {
@@ -32,7 +41,7 @@ export function failoverRoomFilter(tx: ReadTx, task: NormalizedTask): Filter | u
       generic: load.chooseGeneric(task),
       status: { ...task.status, state: TaskState.ASSIGNED },
     };
-    return fitsBeside(load.all()) && !fitsBeside([...load.all(), placed]) ? slots : [];
+    return fitBeside(kept, [...load.all(), placed]) ? [] : kept;
   };
   return {
     accepts: (load) => displaced(load).length === 0,
@@ -45,15 +54,33 @@ export function failoverRoomFilter(tx: ReadTx, task: NormalizedTask): Filter | u
   };
 }
 
-function arrivingOn(tx: ReadTx, nodeId: string): readonly ServiceSlot[] {
+/**
+ * Returns the slots with and without the services that only read the volumes. Those have no home, so the standby was
+ * chosen without them, and they may not fit.
+ */
+function arrivingOn(tx: ReadTx, nodeId: string): readonly (readonly ServiceSlot[])[] {
   const lost = tx.volumeJobs
     .byNode(nodeId)
     .filter(({ armed, peerNodeId }) => armed === true && isDown(tx.nodes.get(peerNodeId)))
     .flatMap((lease) => leasedCopies(tx, lease));
   const promoted = tx.volumes.byNode(nodeId).filter(({ activation }) => activation?.awaitsLease === true);
   const hasArrived = (task: NormalizedTask): boolean => task.nodeId === nodeId && !isTerminal(task.status.state);
-  const users = [...lost, ...promoted].flatMap((copy) => ruleOf(tx, copy).users);
-  return [...new Map(users.map((user) => [`${user.service.id}.${user.slot}`, user])).values()].filter(
-    (slot) => needsTask(tx, slot) && !tasksOfSlot(tx, slot).some(hasArrived),
-  );
+  const absent = (slots: readonly ServiceSlot[]): readonly ServiceSlot[] =>
+    [...new Map(slots.map((user) => [`${user.service.id}.${user.slot}`, user])).values()].filter(
+      (slot) => needsTask(tx, slot) && !tasksOfSlot(tx, slot).some(hasArrived),
+    );
+  const copies = [...lost, ...promoted];
+  const users = copies.flatMap((copy) => ruleOf(tx, copy).users);
+  const readers = copies.flatMap((copy) => readersOf(tx, copy));
+  const [owners, all] = [absent(users), absent([...users, ...readers])];
+  return all.length > owners.length ? [all, owners] : [owners];
+}
+
+function readersOf(tx: ReadTx, copy: NormalizedVolumeCopy): readonly ServiceSlot[] {
+  const reads = ({ service, slot }: ServiceSlot): boolean =>
+    !isJob(service.spec) &&
+    usesOf(service, nextTaskOf(service, slot)).some(({ isOwner, name }) => name === copy.name && !isOwner);
+  return slotsOn(tx, copy)
+    .slice(0, 1)
+    .flatMap((first) => linkedSlots(tx, first).filter(reads));
 }

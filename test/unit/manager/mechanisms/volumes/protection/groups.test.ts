@@ -181,6 +181,17 @@ test("a drained standby takes over, and runs the tasks unless its drain moves th
   }
 });
 
+test("other tasks leave room on the standby for a service that only reads the group's volume", () => {
+  const cluster = shop();
+  cluster.start("report", [local("data", { readOnly: true })], { memoryBytes: 5e9 });
+  loseHome(arm(cluster));
+  cluster.createService("other", specOf("other", [], { replicas: 2, memoryBytes: 2e9, constraints: ["node.id!=c"] }));
+  cluster.settle();
+  assert.match(cluster.reasonOf("other"), /resources kept for a failover on 1 node/);
+  letStandbyAnswer(cluster);
+  assert.deepEqual([cluster.running("report").at(-1)?.nodeId, cluster.running("other").length], ["b", 1]);
+});
+
 test("a move and a shutdown take the whole group", () => {
   const cluster = shop();
   cluster.commit((tx) => startMove(tx, { name: "uploads", nodeRef: "c", fromRef: "" }, "move"));
