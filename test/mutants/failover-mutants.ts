@@ -107,6 +107,9 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
     ["ends the lease before the handover's final copy", 29, "return isPaused &&", "return false &&"],
     ["ends the lease at the handover's commit", 34, "copy?.retirement === undefined ||", "true ||"],
   ],
+  "mechanisms/volumes/moves/protected-target.ts": [
+    ["starts the tasks on a target without a lease", 29, "return isProtected &&", "return false &&"],
+  ],
   "features/state-backup/restore-volumes.ts": [["restores armed leases", 20, "!isEpochJob(job)", "false"]],
 };
 
