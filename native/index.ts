@@ -119,7 +119,7 @@ export * as rtnetlinkRouting from "./network/rtnetlink-routing.ts";
 export { interfaceName } from "./network/nftables-expressions.ts";
 export { u16be } from "./network/netlink-bytes.ts";
 export { peerPid, peerUser } from "./peer-user.ts";
-export { stayPunctual } from "./punctual.ts";
+export { raisePriority, stayPunctual } from "./punctual.ts";
 export { signalSupervisor, startSupervisor, supervisorPid } from "./supervisor.ts";
 export type * from "./wireguard/types.ts";
 export { kernelWireguard } from "./wireguard/kernel.ts";

@@ -17,10 +17,15 @@ export function stayPunctual(): void {
     const start = BigInt(`0x${first}`);
     mlock2(start, BigInt(`0x${end}`) - start, MLOCK_ONFAULT);
   }
+  raisePriority(process.pid);
+  writeFile("/proc/self/oom_score_adj", "-1000", () => undefined);
+}
+
+/** The process's later children inherit it. It may be denied too. */
+export function raisePriority(pid: number): void {
   libc<(which: number, who: number, nice: number) => number>("int setpriority(int which, int who, int nice)")(
     0,
-    0,
+    pid,
     -20,
   );
-  writeFile("/proc/self/oom_score_adj", "-1000", () => undefined);
 }

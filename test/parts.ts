@@ -110,7 +110,7 @@ export const PARTS: readonly Part[] = [
   simulation("sim-upgrades", "--upgrades --seeds 13"),
   { ...simulation("sim-managers", "--managers --seeds 54 --from 9"), coreFlags: ["--seeds=9"] },
   { ...simulation("sim-whatif", "--whatif --seeds 200"), coreFlags: ["--seeds=6"] },
-  { ...simulation("sim-failover", "--failover --seeds 121 --twice 25"), coreFlags: ["--seeds=36"] },
+  { ...simulation("sim-failover", "--failover --seeds 121 --twice 25"), coreFlags: ["--seeds=40"] },
   { ...simulation("sim-mixed-new", `--mixed --seeds ${NEW_SEEDS} --from ${NEW_SEEDS * SEED}`), scope: "full" },
   {
     name: "week",

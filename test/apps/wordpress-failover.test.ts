@@ -96,12 +96,12 @@ test("each node is lost in turn, and every post that survives has its image", as
       while (!isOff) await publish(admin).catch(() => undefined);
     })();
     const before = published.size;
-    await sleep(15_000);
+    t.after(() => void (isOff = true));
+    await Promise.all([sleep(15_000), eventually(() => published.size > before + 5 || undefined)]);
     const offMs = performance.now();
     await machines.powerOff([victim]);
     isOff = true;
     await publishing;
-    assert.ok(published.size > before + 5, "hardly any post was published");
 
     const survivors = await untilListed();
     const downMs = performance.now() - offMs;

@@ -5,7 +5,14 @@ import { fstatSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } f
 import { type Socket, connect } from "node:net";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { detachTmpfs, mountPrivateTmpfs, signalSupervisor, startSupervisor } from "../../../../native/index.ts";
+import {
+  detachTmpfs,
+  mountPrivateTmpfs,
+  raisePriority,
+  signalSupervisor,
+  startSupervisor,
+  supervisorPid,
+} from "../../../../native/index.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
 import type { Logger } from "../../../../proto/base/log.ts";
 import { GREETING, type Handover, KEEPER_SOCKET, send } from "./channel.ts";
@@ -67,6 +74,9 @@ export class KeeperProcess {
     this.#heartbeat.missed = 0;
     writeFileSync(join(dir, RELEASE_FILE), this.#release);
     await startSupervisor(dir, [process.execPath, ...NODE_FLAGS, fileURLToPath(ENTRY), dir, marksDir]);
+    // A keeper that has crashed must start again before the home disarms, also on a busy host.
+    const pid = supervisorPid(dir) ?? 0;
+    if (pid > 0) raisePriority(pid);
   }
 
   /** Removes the directory too, unless it is needed again by the time that the keeper has exited. */
