@@ -101,7 +101,7 @@ export const PARTS: readonly Part[] = [
   tool("types", "quick", "tsc -b proto native manager agent deploy deploy/dashboard/web"),
   { name: "proto", patterns: ["test/releases/*.test.ts"], quick: { without: {} } },
   tool("format", "quick", "oxfmt --check"),
-  simulation("sim-mixed", "--mixed --seeds 16 --from 7"),
+  simulation("sim-mixed", "--mixed --seeds 22"),
   { ...simulation("sim", "--seeds 200 --twice 5 --regressions"), coreFlags: ["--seeds=64"] },
   simulation("sim-stacks", "--stacks --seeds 8"),
   { ...simulation("sim-volumes", "--volumes --seeds 40 --twice 20"), coreFlags: ["--seeds=24"] },
