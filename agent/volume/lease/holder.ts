@@ -1,4 +1,5 @@
-// The home's side of a lease, for one volume and the rest of its group: it arms a lease that has enough time left, and disarms it before it expires.
+// The home's side of a lease, for one volume and the rest of its group: it arms a lease that has enough time left,
+// and disarms it before it expires.
 // Invariant: from before the request to arm until the leader has confirmed the disarming, the lease is on disk and the
 // guard holds the writers to its deadline. Only one lease at a time is in that state.
 

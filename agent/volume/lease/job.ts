@@ -1,5 +1,5 @@
-// The job of a lease that is not short: the standby connects to the home, which sends a renewal every few seconds and gets a grant for it. The
-// job has its own connection, so that a transfer cannot delay it.
+// The job of a lease that is not short: the standby connects to the home, which sends a renewal every few seconds
+// and gets a grant for it. The job has its own connection, so that a transfer cannot delay it.
 
 import { withDeadline } from "../../../proto/base/abort.ts";
 import { assert } from "../../../proto/base/assert.ts";

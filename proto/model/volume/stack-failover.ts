@@ -5,7 +5,7 @@ import { invalid } from "../../base/errors.ts";
 import { printDuration } from "../../base/units.ts";
 import type { ServiceSpec } from "../../gen/specs.ts";
 import { STACK_LABEL } from "../service/stack.ts";
-import { FAILOVER_GROUP_OPTION, FAILOVER_OPTION, MAX_LOSS_MAX_MS, MAX_LOSS_MIN_MS } from "./sized.ts";
+import { AUTO_SIZE, FAILOVER_GROUP_OPTION, FAILOVER_OPTION, MAX_LOSS_MAX_MS, MAX_LOSS_MIN_MS } from "./sized.ts";
 
 type Options = Readonly<Record<string, string>>;
 
@@ -22,7 +22,7 @@ export function checkMaxLoss(ms: number): void {
 export function failoverOptions(own: Options, { maxLossMs, stack }: { maxLossMs: number; stack: string }): Options {
   const { replicas = "1" } = own;
   return {
-    size: "auto",
+    size: AUTO_SIZE,
     [FAILOVER_OPTION]: printDuration(maxLossMs),
     ...(stack !== "" && { [FAILOVER_GROUP_OPTION]: stack }),
     ...own,

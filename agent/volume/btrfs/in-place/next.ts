@@ -1,9 +1,9 @@
 // The subvolume that becomes the live one with an epoch or with certain labels, in `pool/next/NAME/data`. Saving the
 // volume's record with those commits the change, so a crash leaves the old data and record or the new ones.
 
-import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { namesIn } from "../../../../proto/base/optional-files.ts";
+import { sha256Hex } from "../../../../proto/base/sha256.ts";
 import { type VolumeRecord, copyOf } from "../../record.ts";
 import { deleteLive } from "../live.ts";
 import type { Pool } from "../pool.ts";
@@ -13,7 +13,7 @@ export const NEXT = "next";
 /** The name of a change that keeps the epoch. */
 export function nameForLabels({ labels }: VolumeRecord): string {
   const sorted = Object.entries(labels).sort(([a], [b]) => (a < b ? -1 : 1));
-  return createHash("sha256").update(JSON.stringify(sorted)).digest("hex");
+  return sha256Hex(JSON.stringify(sorted));
 }
 
 /** Completes a change that the record has committed, and discards any other. Call it under the volume's lock. */

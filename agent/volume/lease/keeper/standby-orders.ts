@@ -62,7 +62,7 @@ export class StandbyOrders {
       book.standbys.set(id, { ...lease, found: "new", stamps: volumes.map(() => null) });
     }
     this.change(id, { releasedMs: undefined });
-    // The job also ends when the node reconnects to a cluster that was forced anew, and may then never run again.
+    // The job also ends when the node reconnects after --force-new-cluster, and may then never run again.
     using claim = new DisposableStack();
     claim.defer(() => {
       this.#claimed.delete(id);

@@ -11,7 +11,7 @@ import { NodeLoad } from "../../placement/node-load.ts";
 import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { linkedSlots } from "../links/group.ts";
 import { ruleOf, slotsOn } from "../placement/rule.ts";
-import { type ServiceSlot, needsTask, plannedTask, tasksOfSlot, whyNoRoom } from "../placement/slots.ts";
+import { type ServiceSlot, distinctSlots, needsTask, plannedTask, tasksOfSlot, whyNoRoom } from "../placement/slots.ts";
 import { nextTaskOf, usesOf } from "../uses.ts";
 import { leasedCopies } from "./leases.ts";
 
@@ -66,9 +66,7 @@ function arrivingOn(tx: ReadTx, nodeId: string): readonly (readonly ServiceSlot[
   const promoted = tx.volumes.byNode(nodeId).filter(({ activation }) => activation?.awaitsLease === true);
   const hasArrived = (task: NormalizedTask): boolean => task.nodeId === nodeId && !isTerminal(task.status.state);
   const absent = (slots: readonly ServiceSlot[]): readonly ServiceSlot[] =>
-    [...new Map(slots.map((user) => [`${user.service.id}.${user.slot}`, user])).values()].filter(
-      (slot) => needsTask(tx, slot) && !tasksOfSlot(tx, slot).some(hasArrived),
-    );
+    distinctSlots(slots).filter((slot) => needsTask(tx, slot) && !tasksOfSlot(tx, slot).some(hasArrived));
   const copies = [...lost, ...promoted];
   const users = copies.flatMap((copy) => ruleOf(tx, copy).users);
   const readers = copies.flatMap((copy) => readersOf(tx, copy));

@@ -6,6 +6,7 @@ import type { ReadTx } from "../../../persistence/store/tx.ts";
 import { isAdmitted } from "../admission.ts";
 import { copyId, isHome } from "../copies.ts";
 import { slotsOn } from "../placement/rule.ts";
+import { distinctSlots } from "../placement/slots.ts";
 import { storedHomeOf } from "../requirements.ts";
 import { mountsNamed, nextTaskOf, usesOf } from "../uses.ts";
 import { groupMatesOf } from "./failover-group.ts";
@@ -27,8 +28,7 @@ export function linkedHomes(tx: ReadTx, source: NormalizedVolumeCopy): Copies {
 /** The homes, on any node, of the volumes that the option failover-group links to these. */
 export function namedGroupHomes(tx: ReadTx, sources: Copies): Copies {
   const mates = sources.flatMap((source) => slotsOn(tx, source)).flatMap((user) => groupMatesOf(tx, user));
-  const slots = new Map(mates.map((mate) => [`${mate.service.id}.${mate.slot}`, mate]));
-  const homes = slots.values().flatMap(({ service, slot }) => {
+  const homes = distinctSlots(mates).flatMap(({ service, slot }) => {
     const task = nextTaskOf(service, slot);
     return usesOf(service, task)
       .filter(({ name }) => mountsNamed(service, task, name).some((mount) => failoverGroupOf(mount) !== undefined))

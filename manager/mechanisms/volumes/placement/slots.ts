@@ -57,6 +57,10 @@ export function withPartners(tx: ReadTx, users: readonly ServiceSlot[]): readonl
     ...(hasSingleCopy(user.service.spec) ? slotsOf(tx, user.service) : [user]),
     ...partnersOf(tx, user.service).flatMap((partner) => slotsOf(tx, partner)),
   ]);
+  return distinctSlots(slots);
+}
+
+export function distinctSlots(slots: readonly ServiceSlot[]): readonly ServiceSlot[] {
   return [...new Map(slots.map((each) => [`${each.service.id}.${each.slot}`, each])).values()];
 }
 
