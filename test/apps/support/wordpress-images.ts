@@ -40,8 +40,10 @@ define('WP_HTTP_BLOCK_EXTERNAL', true);
 define('DISABLE_WP_CRON', true);
 `;
 
+/** Like the official image, it first shuts a new database down, because InnoDB cannot recover before its first flush. */
 const START_MARIADB = `#!/bin/sh
 mkdir -p /data/wordpress
+[ -e /data/ibdata1 ] || /usr/sbin/mariadbd --user=root --datadir=/data --bootstrap </dev/null || exit
 exec /usr/sbin/mariadbd --user=root --datadir=/data --socket=/tmp/db.sock --skip-grant-tables --skip-name-resolve
 `;
 
